@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The merge of one item, such as an RRset or an endpoint, with another version of its file. The file is served, and on top
- * of it the changes that it has not seen. It wins a conflict.
+ * Merges one item, such as an RRset or an endpoint, with the next version of its file, and updates the item's past. The past
+ * is what lets a rollback keep a change whose row is gone:
  *
- * The store has two things of an item. Its row has the served value and the value in the file, and is all that a request
- * writes. Its past has the earlier changes, and is written only here. What the row has beyond them is the "open" change.
- *
- * Example: the file has 1, and the API sets 2. An export has seen that, so the change moves to the past, and the row goes.
- * The first file returns, and has not seen it, so the row is made again.
+ *                                  file   row      past
+ *   the API sets 2                 1      1 to 2   none
+ *   an export comes into force     2      none     1 to 2, which this file has seen
+ *   the first file returns         1      1 to 2   1 to 2, which this file has not seen
  */
 
 import { type Decision, decide, type Rules } from "./decide.ts";
@@ -19,6 +18,7 @@ import {
   isSame,
   isSameAt,
   keepFields,
+  overlap,
   reverse,
   sumDifferences,
 } from "./fields.ts";
@@ -29,13 +29,14 @@ export interface Change extends Difference, Dated {}
 /** The version of the open change. It gets a real one if it has to be stored. */
 export const OPEN = Number.POSITIVE_INFINITY;
 
-/** The most changes in the past of one item. The oldest are joined. */
+/** The most changes in the past of one item. */
 const PAST_MAX = 32;
 
 export interface Item {
   readonly past: readonly Change[];
   /** From the value in the former file to the served one. Absent if the two were the same. */
   readonly row: Difference | undefined;
+  /** The value in the next file. */
   readonly inFile: unknown;
   /** For a new export, if the item was changed after it: what was served when it was written. */
   readonly atExport?: { readonly value: unknown } | undefined;
@@ -48,35 +49,22 @@ export interface Outcome<C extends Change = Change> {
   readonly wanted: unknown;
   /** The fields of `wanted` that the file overrides. */
   readonly conflicts: readonly FieldPath[];
+  /** The past to store. */
   readonly changes: readonly C[];
 }
 
-/** `changes` of the result is the past to store. */
 export function mergeItem(step: Step, item: Item, rules: Rules = {}): Outcome {
-  const all = [...item.past, findOpenChange(step.from, item)];
-  const outcome = mergeChanges(step, splitAtExport(step, all, item.atExport), item.inFile, rules);
+  const { past, inFile, atExport } = item;
+  const all = [...past, findOpenChange(step.from, item)];
+  const dated = atExport ? splitAtExport(step, all, atExport.value) : dateAsExported(step, all);
+  const outcome = mergeChanges(step, dated, inFile, rules);
 
-  // A change during the rollout of this file wins its conflicts (`Rules.isWon`). It is stored a second time, from the file's
-  // value to its own. If the API later returns to the file's value, `findOpenChange` can then record that too.
-  const won = outcome.conflicts.filter((conflict) => rules.isWon?.(conflict));
-  if (won.length > 0) {
-    const onFile = { before: item.inFile, after: outcome.wanted, version: OPEN };
-    const change = keepFields(onFile, (path) => won.some((conflict) => overlap(path, conflict)));
-    return { ...outcome, changes: [...outcome.changes, change] };
-  }
-
-  // An unseen open change is not stored, since the new row shows it again. So most items never get a past. The exception
-  // is a change of an item whose file is gone: its row has no base, and looks like an addition.
-  const unseen = listUnseen(step.to, outcome.changes);
-  const isInRow = ({ version, before }: Change) =>
-    version === OPEN && (before === null) === (item.inFile === null);
-  if (!unseen.every(isInRow)) return outcome;
-  return { ...outcome, changes: outcome.changes.filter((change) => !unseen.includes(change)) };
+  const won = outcome.conflicts.filter((conflict) => rules.isWonInRollout?.(conflict));
+  if (won.length > 0) return addRolloutChange(outcome, won, inFile);
+  return omitUnseenOpenChange(outcome, step.to, inFile);
 }
 
-export const listUnseen = <C extends Change>(position: Position, changes: readonly C[]): C[] =>
-  changes.filter((change) => !hasSeen(position, change));
-
+/** Example: the past has 1 to 2, unseen, and the row has 1 to 3. The open change is 2 to 3. */
 function findOpenChange(position: Position, { past, row, inFile }: Item): Change {
   const unseen = listUnseen(position, past);
   if (unseen.length === 0) return { ...(row ?? { before: inFile, after: inFile }), version: OPEN };
@@ -84,35 +72,35 @@ function findOpenChange(position: Position, { past, row, inFile }: Item): Change
   // The unseen changes had a row. If it is gone, the API has gone back to the file's value.
   const sum = sumDifferences(unseen);
   if (row === undefined) return { ...reverse(sum), version: OPEN };
-  // Otherwise the open change leads from their result to the served value.
   return { before: applyDifference(row.before, sum), after: row.after, version: OPEN };
 }
 
+/** If the next file is a new export, lowers the versions of these changes to its own, so that it has seen them. */
+export function dateAsExported<C extends Change>({ exportedAt }: Step, changes: readonly C[]) {
+  if (exportedAt === undefined) return changes;
+  return changes.map((change): C => ({ ...change, version: Math.min(change.version, exportedAt) }));
+}
+
 /**
- * Gives the changes that a new export contains its version. Example: the file has 1, the API sets 2, the export is written,
- * and the API sets 3. The open change, 1 to 3, is split at 2. The last of `changes` is the open one.
+ * Dates only the changes that lead to the exported value. Example: the file has 1, the API sets 2, the export is written, and
+ * the API sets 3. The open change, which is the last of `changes`, is split into 1 to 2, exported, and 2 to 3.
  */
 export function splitAtExport<C extends Change>(
-  { to, exportedAt }: Step,
+  step: Step,
   changes: readonly C[],
-  atExport: Item["atExport"],
+  exportedValue: unknown,
 ): readonly C[] {
-  if (exportedAt === undefined) return changes;
+  if (step.exportedAt === undefined) return changes;
 
-  const date = (change: C): C => ({ ...change, version: Math.min(change.version, exportedAt) });
-  if (atExport === undefined) return changes.map(date);
-
-  // If a stored change begins at the exported value, that is the first one after the export.
-  const { value } = atExport;
-  const first = changes.findIndex((change) => !hasSeen(to, change) && isSame(change.before, value));
-  if (first >= 0) return [...changes.slice(0, first).map(date), ...changes.slice(first)];
+  const firstLater = changes.findIndex(
+    (change) => !hasSeen(step.to, change) && isSame(change.before, exportedValue),
+  );
+  if (firstLater >= 0)
+    return [...dateAsExported(step, changes.slice(0, firstLater)), ...changes.slice(firstLater)];
 
   const open = changes.at(-1)!;
-  const [exported, later] = [
-    { ...open, after: value },
-    { ...open, before: value },
-  ];
-  return [...changes.with(-1, exported).map(date), later];
+  const exported = changes.with(-1, { ...open, after: exportedValue });
+  return [...dateAsExported(step, exported), { ...open, before: exportedValue }];
 }
 
 /** Merges the unseen changes with the file. Those that it contains are marked as seen, and those that it overrides dropped. */
@@ -132,16 +120,14 @@ export function mergeChanges<C extends Change>(
   // Changes that cancel each other stay unseen. If a later file overrides one of them, the others must count again.
   if (!isEffective(sum)) return { value, wanted: value, conflicts, changes: limitPast(changes) };
 
-  const lost = conflicts.filter((conflict) => !rules.isWon?.(conflict));
+  const lost = conflicts.filter((conflict) => !rules.isWonInRollout?.(conflict));
+  const fateOf = (path: FieldPath): Fate => findFate(path, inFile, decision, lost);
   const next = changes.flatMap((change) => {
     if (!unseen.includes(change)) return change;
 
-    const select = (fate: Fate) =>
-      keepFields(
-        change,
-        (path) => findFate({ ...decision, conflicts: lost }, inFile, path) === fate,
-      );
-    return [markSeen(step, select("seen")), select("served")].filter(isEffective);
+    const seenPart = keepFields(change, (path) => fateOf(path) === "seen");
+    const servedPart = keepFields(change, (path) => fateOf(path) === "served");
+    return [markSeen(step, seenPart), servedPart].filter(isEffective);
   });
   return { value, wanted: sum.after, conflicts, changes: limitPast(next) };
 }
@@ -149,35 +135,56 @@ export function mergeChanges<C extends Change>(
 /** What becomes of one field of an unseen change: the file has it, it is served on top of the file, or it is overridden. */
 type Fate = "seen" | "served" | "dropped";
 
-function findFate({ sum, value, conflicts }: Decision, inFile: unknown, path: FieldPath): Fate {
-  // An addition is never dropped. A file that has the item counts as having seen the addition, so the item returns with a file that lacks it.
+function findFate(
+  path: FieldPath,
+  inFile: unknown,
+  { sum, value }: Decision,
+  lost: readonly FieldPath[],
+): Fate {
+  // An overridden addition counts as seen, and is not dropped, so that the item returns with a file that lacks it.
   const isAddition = sum.before === null;
-  if (!isAddition && conflicts.some((conflict) => overlap(path, conflict))) return "dropped";
+  if (!isAddition && lost.some((conflict) => overlap(path, conflict))) return "dropped";
 
   // The item is added or deleted as a whole.
   if (inFile === null || value === null) return inFile === value ? "seen" : "served";
   return isAddition || isSameAt(path, value, inFile) ? "seen" : "served";
 }
 
-/** Whether one path begins with the other. */
-const overlap = (a: FieldPath, b: FieldPath): boolean =>
-  a.every((name, i) => name === (b[i] ?? name));
+/**
+ * Example: while a file with 5 is rolled out, the API sets 1 to 2, and wins. The past keeps 1 to 2 for a rollback. It also
+ * gets 5 to 2, so that `findOpenChange` notices if the API later goes back to 5.
+ */
+function addRolloutChange(outcome: Outcome, won: readonly FieldPath[], inFile: unknown): Outcome {
+  const fromFile = { before: inFile, after: outcome.wanted, version: OPEN };
+  const change = keepFields(fromFile, (path) => won.some((conflict) => overlap(path, conflict)));
+  return { ...outcome, changes: [...outcome.changes, change] };
+}
 
-export const markSeen = <C extends Change>({ mark }: Step, change: C): C => ({
-  ...change,
-  seenBy: [...(change.seenBy ?? []), mark],
-});
+/** The new row shows an unseen open change again, so that need not be stored. Most items therefore never get a past. */
+function omitUnseenOpenChange(outcome: Outcome, position: Position, inFile: unknown): Outcome {
+  const unseen = listUnseen(position, outcome.changes);
+  // If the file is gone, the row has no base, and would show any change as an addition.
+  const isShownByRow = ({ version, before }: Change): boolean =>
+    version === OPEN && (before === null) === (inFile === null);
+  if (!unseen.every(isShownByRow)) return outcome;
+  return { ...outcome, changes: outcome.changes.filter((change) => !unseen.includes(change)) };
+}
 
-/** A file that has seen only a part of the joined changes gets a conflict, and loses nothing in silence. */
+/** Joins the oldest changes. A file that has seen only some of them then gets a conflict, so nothing is lost unreported. */
 function limitPast<C extends Change>(changes: readonly C[]): readonly C[] {
   const excess = changes.length - PAST_MAX;
   if (excess <= 0) return changes;
 
   const oldest = changes.slice(0, excess + 1);
   const last = oldest.at(-1)!;
-  const seenBy = last.seenBy?.filter((mark) =>
-    oldest.every((change) => change.seenBy?.includes(mark)),
-  );
-  const joined = { ...last, ...sumDifferences(oldest), seenBy };
+  const isMarkOfAll = (mark: number) => oldest.every((change) => change.seenBy?.includes(mark));
+  const joined = { ...last, ...sumDifferences(oldest), seenBy: last.seenBy?.filter(isMarkOfAll) };
   return [joined, ...changes.slice(excess + 1)];
+}
+
+export const listUnseen = <C extends Change>(position: Position, changes: readonly C[]): C[] =>
+  changes.filter((change) => !hasSeen(position, change));
+
+export function markSeen<C extends Change>({ mark }: Step, change: C): C {
+  return { ...change, seenBy: [...(change.seenBy ?? []), mark] };
 }

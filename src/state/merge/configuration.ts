@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Connects the merge with azimuth.yaml, on which steering and the settings of zones both depend. `azimuth export` writes that
- * file with the changes by API in it, and with an "export line": a comment that names the version of the store (`exportPoint`).
- */
+/** Connects the merge with azimuth.yaml, on which steering and the settings of zones both depend. */
 
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { PastChange } from "../store/history-rows.ts";
@@ -28,12 +25,8 @@ export type ConfigVersion = Pick<
   "fileDigest" | "exportPoint" | "revision" | "restores"
 >;
 
-function describeFile({
-  fileDigest = "",
-  exportPoint,
-  revision,
-  restores,
-}: ConfigVersion): NextFile {
+function describeFile(files: ConfigVersion): NextFile {
+  const { fileDigest = "", exportPoint, revision, restores } = files;
   return { digest: fileDigest, point: exportPoint, isRollback: restores !== undefined, revision };
 }
 
@@ -59,14 +52,14 @@ export function lacksExportLine(reader: StoreReader, scope: string, files: Confi
  * they are an export that other files and further changes have overtaken.
  */
 export function checkExportLine(reader: StoreReader, files: ConfigVersion): string[] {
-  const lines = [STEERING_PAST_SCOPE, ZONES_PAST_SCOPE].flatMap((scope) => {
-    if (lacksExportLine(reader, scope, files)) return lostLineText("the configuration");
-
-    // An entry of the history of undo has `resources` if it changed steering, and `zone` if it changed settings.
+  const warnings = new Set<string>();
+  for (const scope of [STEERING_PAST_SCOPE, ZONES_PAST_SCOPE]) {
+    // An entry of the history has `resources` if it changed steering, and `zone` if it changed settings.
     const concernsScope = ({ zone, resources = [] }: PastChange): boolean =>
       scope === STEERING_PAST_SCOPE ? resources.length > 0 : zone !== undefined;
-    const isStale = isStaleExport(readConfigPast(reader, scope, files), concernsScope);
-    return isStale ? staleExportText("this export") : [];
-  });
-  return [...new Set(lines)];
+    if (lacksExportLine(reader, scope, files)) warnings.add(lostLineText("the configuration"));
+    else if (isStaleExport(readConfigPast(reader, scope, files), concernsScope))
+      warnings.add(staleExportText("this export"));
+  }
+  return [...warnings];
 }

@@ -23,11 +23,8 @@ export interface Rules {
   readonly isOverridden?: boolean;
   /** There is no file any more, so the changes win. */
   readonly hasNoFile?: boolean;
-  /**
-   * Whether a change during the rollout of this file wins this conflict. The caller then serves that change. It stays in the
-   * past too, as it was made on the earlier file, where a rollback must find it.
-   */
-  readonly isWon?: (conflict: FieldPath) => boolean;
+  /** Whether a change made during the rollout of this file wins this conflict. The caller then serves that change. */
+  readonly isWonInRollout?: (conflict: FieldPath) => boolean;
   /** Whether this edit of the file is too slight to override a deletion, as a new TTL is. */
   readonly isSlight?: (edit: Difference) => boolean;
   /** If both sides add the item, they must agree in all fields. Without this, the API may have set further ones. */

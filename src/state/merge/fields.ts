@@ -29,6 +29,13 @@ export const readField = (value: unknown, name: string): unknown =>
 export const isSameAt = (path: FieldPath, a: unknown, b: unknown): boolean =>
   isSame(path.reduce(readField, a), path.reduce(readField, b));
 
+/** Whether one path begins with the other. */
+export const overlap = (a: FieldPath, b: FieldPath): boolean =>
+  a.every((name, i) => i >= b.length || name === b[i]);
+
+export const hasConflictIn = (conflicts: readonly FieldPath[], name: string): boolean =>
+  conflicts.some((path) => path.length === 0 || path[0] === name);
+
 const listFields = (...values: readonly unknown[]): string[] =>
   Object.keys(Object.assign({}, ...values));
 
@@ -38,13 +45,13 @@ export function applyDifference(value: unknown, { before, after }: Difference): 
   if (!isMapping(value) || !isMapping(before) || !isMapping(after) || isSame(value, before))
     return after;
 
-  const fields = listFields(value, after).flatMap((name) => {
+  const fields: [string, unknown][] = [];
+  for (const name of listFields(value, after)) {
     const difference = { before: readField(before, name), after: readField(after, name) };
     const field = applyDifference(readField(value, name), difference);
     // A key that is written without a value may mean something, as in `records`.
-    const isWritten = field !== null || value[name] === null || after[name] === null;
-    return isWritten ? [[name, field]] : [];
-  });
+    if (field !== null || value[name] === null || after[name] === null) fields.push([name, field]);
+  }
   return Object.fromEntries(fields);
 }
 
@@ -95,10 +102,11 @@ export function keepFields<D extends Difference>(
     if (isSame(before, after)) return after;
     if (!isMapping(before) || !isMapping(after)) return test(path) ? before : after;
 
-    const fields = listFields(before, after).flatMap((name) => {
+    const fields: [string, unknown][] = [];
+    for (const name of listFields(before, after)) {
       const field = restrict(readField(before, name), readField(after, name), [...path, name]);
-      return field !== null || after[name] === null ? [[name, field]] : [];
-    });
+      if (field !== null || after[name] === null) fields.push([name, field]);
+    }
     return Object.fromEntries(fields);
   };
   return { ...difference, before: restrict(difference.before, difference.after, []) };

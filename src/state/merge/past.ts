@@ -20,7 +20,7 @@ import type { StoreReader } from "../store/reader.ts";
 import { type Put, putText, type Row } from "../store/transaction.ts";
 import { readInPages } from "../store/zone-rows.ts";
 import { type Change, OPEN } from "./changes.ts";
-import { isSame, sumDifferences } from "./fields.ts";
+import { isEffective, sumDifferences } from "./fields.ts";
 import {
   FILES_MAX,
   findEarlierFile,
@@ -46,12 +46,13 @@ export interface Past {
   readonly step: Step;
   /** The version of the store at which the rows were last merged; 0 if they never were. */
   readonly mergedAt: number;
-  /** For a new export: the changes since, the oldest first. Null if the history no longer has them all. */
-  readonly later: readonly PastChange[] | null;
+  /** For a new export: the history since, the oldest entry first. Null if it has a gap. */
+  readonly sinceExport: readonly PastChange[] | null;
   /** The store has nothing of this file yet. */
   readonly isEmpty: boolean;
   /** The rows belong to a later revision of the cluster than the file, so the merge must not be stored. */
   readonly isBehind: boolean;
+  /** Returns the past of one item, as text. */
   read(key: string): string | null;
   /** The items that the step may concern even without a row, by key. An edit concerns none. */
   scan(): Iterable<PastRow>;
@@ -64,7 +65,7 @@ export interface Past {
 export const NO_PAST: Past = {
   step: NO_STEP,
   mergedAt: 0,
-  later: [],
+  sinceExport: [],
   isEmpty: true,
   isBehind: false,
   read: () => null,
@@ -77,7 +78,7 @@ export const NO_PAST: Past = {
 export const UNREADABLE_PAST: Past = { ...NO_PAST, isBehind: true };
 
 export interface PastOptions {
-  /** Those that the rows of the caller belong to. By default they are read. */
+  /** The files that the caller's rows belong to. By default they are read. */
   readonly known?: StoredFiles | undefined;
   /** False if something else shows that the export line is of another store. */
   readonly mayBeOwn?: boolean;
@@ -111,16 +112,14 @@ export function readPast(
   { known = readKnownFiles(reader, scope), mayBeOwn = true, onMany }: PastOptions = {},
 ): Past {
   const step = findStep(known, file, (point) => isOwnExport(reader, known, point, mayBeOwn));
-  const { exportedAt } = step;
-  const isLost = exportedAt !== undefined && hasGapAfter(reader, exportedAt);
-  const later = exportedAt === undefined || isLost ? [] : [...readHistory(reader, exportedAt)];
+  const sinceExport = readHistorySinceExport(reader, step);
   // No export that is known, or has been written, has this version.
-  const version = reader.head().version + 1;
+  const openVersion = reader.head().version + 1;
   const files = (step.known ?? known).files;
   return {
     step,
     mergedAt: known.mergedAt,
-    later: isLost ? null : later.reverse(),
+    sinceExport,
     isEmpty: known.mergedAt === 0 && !hasPast(reader, scope),
     isBehind: (known.revision ?? 0) > (file.revision ?? Number.POSITIVE_INFINITY),
     read(key) {
@@ -132,13 +131,18 @@ export function readPast(
       for (const { key, value } of readInPages(reader, scope, PAST_KEYS, onMany))
         yield { key: key.slice(PAST_KEYS.length), text: decoder.decode(value) };
     },
-    encode: (changes) => (isForgotten(changes, files) ? null : encodePast(changes, version)),
+    encode: (changes) => (canForget(changes, files) ? null : encodePast(changes, openVersion)),
     fileWrites: step.known ? [putText(scope, FILES_KEY, JSON.stringify(step.known))] : [],
   };
 }
 
-/** The hash in the line proves it while the history reaches back so far. After that, only the version is left. */
-function isOwnExport(reader: StoreReader, known: KnownFiles, point: StorePoint, mayBeOwn = true) {
+function readHistorySinceExport(reader: StoreReader, { exportedAt }: Step): Past["sinceExport"] {
+  if (exportedAt === undefined) return [];
+  return hasGapAfter(reader, exportedAt) ? null : [...readHistory(reader, exportedAt)].reverse();
+}
+
+/** The hash after the dot of a point proves it while the history reaches back so far. After that, only the version is left. */
+function isOwnExport(reader: StoreReader, known: KnownFiles, point: StorePoint, mayBeOwn: boolean) {
   if (isOwnPoint(reader, point)) return true;
 
   const version = versionAt(point);
@@ -147,20 +151,17 @@ function isOwnExport(reader: StoreReader, known: KnownFiles, point: StorePoint, 
 }
 
 /** Changes that cancel each other are not needed once all recent files have seen them. */
-function isForgotten(changes: readonly Change[], files: KnownFiles["files"]): boolean {
+function canForget(changes: readonly Change[], files: KnownFiles["files"]): boolean {
   if (changes.length === 0) return true;
   if (files.length < FILES_MAX) return false;
+  if (isEffective(sumDifferences(changes))) return false;
 
-  const { before, after } = sumDifferences(changes);
   const recent = files.slice(0, -1);
-  return (
-    isSame(before, after) && changes.every((one) => recent.every((file) => hasSeen(file, one)))
-  );
+  return changes.every((change) => recent.every((file) => hasSeen(file, change)));
 }
 
 type EncodedChange = [version: number, before: unknown, after: unknown, ...seenBy: number[]];
 
-/** `openVersion` is the version that the open change gets. */
 export function encodePast(changes: readonly Change[], openVersion: number): string {
   const encode = ({ version, before, after, seenBy = [] }: Change): EncodedChange => [
     version === OPEN ? openVersion : version,
@@ -194,13 +195,12 @@ export const lostLineText = (subject: string): string =>
  * Whether a new export cannot be merged exactly: the history has a gap, or another file has come into force since, with
  * changes in between that `concerns` selects.
  */
-export function isStaleExport(
-  { step, later, mergedAt }: Past,
-  concerns: (change: PastChange) => boolean,
-): boolean {
+export function isStaleExport(past: Past, concerns: (change: PastChange) => boolean): boolean {
+  const { step, sinceExport, mergedAt } = past;
   if (step.exportedAt === undefined || mergedAt === 0) return false;
+  if (sinceExport === null) return true;
   // The id of a change begins with its version.
-  return later?.some((change) => versionAt(change.id) < mergedAt && concerns(change)) ?? true;
+  return sinceExport.some((change) => versionAt(change.id) < mergedAt && concerns(change));
 }
 
 /** Whether a new file lacks the export line of the one that it replaces, and is taken for an edit of it. */

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records which changes each version of a file has seen: its position. A version gets it when it first comes into force,
- * and keeps it under its digest, so a rollback finds it again.
+ * Finds the position of a file: the changes that it has seen. An export has seen all up to a version of the store (`upTo`).
+ * Any file has also seen those that it contained while in force. For that, each file that comes into force gets the next
+ * number, a "mark", which such a change keeps in `seenBy`. An edit inherits the position, and a rollback gets its own back:
  *
- * A file has seen a change in one of two ways:
- *   - It is an export, or an edit of one, that was written after the change. Then `version` is at most `upTo`.
- *   - It, or a file that it was edited from, has contained the change while in force. Each time in force has a number, the
- *     "mark". The change keeps it in `seenBy`, and the file and its later edits in `marks`.
+ *   comes into force               upTo   marks
+ *   A                              0      7
+ *   B, an edit of A                0      7, 8    B contains a change, which gets `seenBy: [8]`
+ *   C, an export of version 40     40     9
+ *   A again                        0      7, 10   A has not seen that change, so it is served on top
  */
 
 import { type StorePoint, versionAt } from "../store/history-rows.ts";
@@ -31,7 +33,7 @@ export interface KnownFile extends Position {
 }
 
 export interface KnownFiles {
-  /** The last that were in force, the latest first. The oldest always stays. */
+  /** The file in force, and then those before it. */
   readonly files: readonly KnownFile[];
   /** The mark of the file in force. */
   readonly mark: number;
@@ -47,12 +49,12 @@ export interface NextFile {
   readonly revision?: number | undefined;
 }
 
-/** The step from the file that the rows belong to, to the next one. */
 export interface Step {
   readonly from: Position;
   readonly to: Position;
+  /** The mark of the next file. */
   readonly mark: number;
-  /** Both have seen the same changes. */
+  /** The next file inherits the position of the one in force, so both have seen the same changes. */
   readonly isEdit: boolean;
   /** Set for an export that is new to the store: the version that it was written from. */
   readonly exportedAt?: number;
@@ -63,15 +65,11 @@ export interface Step {
 /** One for each revision that a cluster keeps, and one for revision 0. */
 export const FILES_MAX = 101;
 
-/**
- * A migrated store has changes, but knows no file yet. Those that its file in force contains have one of these two marks:
- * the first if an export brought them into the file, the second if somebody copied them.
- */
+/** A migrated store knows no file yet. These mark the changes that its file has from an export, and those copied by hand. */
 export const FIRST_EXPORT_MARK = 0;
 export const FIRST_MARK = 1;
-/** The position of that file, and of one that has the copies but is no export. */
-const UNRECORDED: Position = { upTo: 0, marks: [[FIRST_EXPORT_MARK, FIRST_MARK]] };
-const BEFORE_EXPORTS: Position = { upTo: 0, marks: [[FIRST_MARK, FIRST_MARK]] };
+const SEEN_ALL_MIGRATED: Position = { upTo: 0, marks: [[FIRST_EXPORT_MARK, FIRST_MARK]] };
+const SEEN_ONLY_COPIED: Position = { upTo: 0, marks: [[FIRST_MARK, FIRST_MARK]] };
 
 /** The position of a file that has seen no change. */
 const BEFORE_ALL: Position = { upTo: 0, marks: [] };
@@ -83,76 +81,80 @@ export const NO_STEP: Step = { from: BEFORE_ALL, to: BEFORE_ALL, mark: FIRST_MAR
 
 export function hasSeen({ upTo, marks }: Position, { version, seenBy }: Dated): boolean {
   if (version <= upTo) return true;
-  return (
-    seenBy?.some((mark) => marks.some(([first, last]) => first <= mark && mark <= last)) ?? false
-  );
+  if (!seenBy) return false;
+  return seenBy.some((mark) => marks.some(([first, last]) => first <= mark && mark <= last));
 }
 
-/** `isOwn` tests whether an export line names a version of this store. */
-export function findStep(
-  { files, mark }: KnownFiles,
-  file: NextFile,
-  isOwn: (point: StorePoint) => boolean,
-): Step {
-  const [inForce] = files;
-  const from = inForce ?? UNRECORDED;
-  if (inForce?.digest === file.digest) return { from, to: from, mark, isEdit: true };
+/** Tests whether an export line names a version of this store. */
+type IsOwn = (point: StorePoint) => boolean;
 
-  // The position is that of a known file, of a new export, of a file from before all known ones, or else of an edit.
-  const earlier = findEarlierFile(files, file);
-  const isNewExport = earlier === undefined && file.point !== undefined && isOwn(file.point);
-  const exportedAt = isNewExport ? versionAt(file.point!) : undefined;
-  const inherited = earlier ?? findOlderPosition(files, file) ?? from;
-  // An export needs no marks, unless it is the unrecorded file itself, whose changes have no versions yet.
-  const source =
-    exportedAt === undefined ? inherited : { upTo: exportedAt, marks: inForce ? [] : from.marks };
-
+export function findStep(known: KnownFiles, file: NextFile, isOwn: IsOwn): Step {
   const { digest, point, revision } = file;
-  const to = { digest, point, upTo: source.upTo, marks: addMark(source.marks, mark + 1) };
-  const others = files.filter((other) => other.digest !== digest);
-  // The second oldest makes room.
-  if (others.length >= FILES_MAX) others.splice(-2, 1);
+  const [inForce] = known.files;
+  const from = inForce ?? SEEN_ALL_MIGRATED;
+  if (inForce?.digest === digest) return { from, to: from, mark: known.mark, isEdit: true };
+
+  const origin = findOrigin(known.files, file, isOwn);
+  const mark = known.mark + 1;
+  const to = { digest, point, upTo: origin.upTo, marks: addMark(origin.marks, mark) };
   return {
     from,
     to,
-    mark: mark + 1,
-    isEdit: source === from,
-    ...(exportedAt !== undefined && { exportedAt }),
-    known: { files: [to, ...others], mark: mark + 1, revision },
+    mark,
+    isEdit: origin === from,
+    ...(origin.exportedAt !== undefined && { exportedAt: origin.exportedAt }),
+    known: { files: putFirst(to, known.files), mark, revision },
   };
 }
 
+/** What a file has seen before it comes into force. */
+type Origin = Position & Pick<Step, "exportedAt">;
+
+function findOrigin(files: readonly KnownFile[], file: NextFile, isOwn: IsOwn): Origin {
+  const earlier = findEarlierFile(files, file);
+  if (earlier !== undefined) return earlier;
+
+  const { point, isRollback } = file;
+  const [inForce] = files;
+  if (point !== undefined && isOwn(point)) {
+    const exportedAt = versionAt(point);
+    // Migrated changes have no versions yet, so the first file needs their marks.
+    return { exportedAt, upTo: exportedAt, marks: inForce ? [] : SEEN_ALL_MIGRATED.marks };
+  }
+  if (inForce === undefined) return point === undefined ? SEEN_ONLY_COPIED : SEEN_ALL_MIGRATED;
+
+  // An unknown file is an edit of the one in force, unless it is older than all known ones.
+  const isBeforeExports = point === undefined && files.every((known) => known.point !== undefined);
+  return isRollback || isBeforeExports ? BEFORE_ALL : inForce;
+}
+
 /** Finds the file itself, or else one with its export line, of which it is an edit. */
-export function findEarlierFile(
-  files: readonly KnownFile[],
-  { digest, point, isRollback }: NextFile,
-): KnownFile | undefined {
+export function findEarlierFile(files: readonly KnownFile[], file: NextFile) {
+  const { digest, point, isRollback } = file;
   const itself = files.find((known) => known.digest === digest);
   if (itself !== undefined || point === undefined) return itself;
 
-  // The file that a zone has at its first change is recorded without its export line, only with `upTo`. Any line up to
-  // that version may be its own.
+  // The file that a zone has at its first change is recorded without its export line. Any line up to `upTo` may be its own.
+  const mayHaveLine = (known: KnownFile): boolean =>
+    known.point === undefined ? versionAt(point) <= known.upTo : known.point === point;
   const [inForce] = files;
-  const hasLine = (known: KnownFile): boolean =>
-    known.point === undefined ? known.upTo === versionAt(point) : known.point === point;
-  const mayHaveLine = inForce?.point === undefined && versionAt(point) <= (inForce?.upTo ?? -1);
-  if (inForce && !isRollback && (hasLine(inForce) || mayHaveLine)) return inForce;
+  if (inForce && !isRollback && mayHaveLine(inForce)) return inForce;
 
-  // It may come from any file with this line. The oldest has seen the least, so no change is lost by taking that one.
-  return files.findLast(hasLine);
+  // Of several files with this line, the oldest has seen the least, so no change is lost by taking that one.
+  return files.findLast((known) =>
+    known.point === undefined ? versionAt(point) === known.upTo : known.point === point,
+  );
 }
 
-/** For an unknown file that is no edit of the one in force. If only exports are known, one without a line is from before them. */
-function findOlderPosition(
-  files: readonly KnownFile[],
-  { point, isRollback }: NextFile,
-): Position | undefined {
-  const isBeforeExports = point === undefined && files.every((known) => known.point !== undefined);
-  if (files.length === 0) return isBeforeExports ? BEFORE_EXPORTS : undefined;
-  return isRollback || isBeforeExports ? BEFORE_ALL : undefined;
+function putFirst(file: KnownFile, files: readonly KnownFile[]): KnownFile[] {
+  const others = files.filter(({ digest }) => digest !== file.digest);
+  // The oldest always stays, so the second oldest makes room.
+  if (others.length >= FILES_MAX) others.splice(-2, 1);
+  return [file, ...others];
 }
 
 function addMark(marks: Position["marks"], mark: number): Position["marks"] {
   const last = marks.at(-1);
-  return last?.[1] === mark - 1 ? marks.with(-1, [last[0], mark]) : [...marks, [mark, mark]];
+  const extendsLast = last?.[1] === mark - 1;
+  return extendsLast ? marks.with(-1, [last[0], mark]) : [...marks, [mark, mark]];
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Merges the changes of one RRset with the next zone file. */
+/** Merges the changes of one RRset with the next zone file, as an item whose values rrset-values.ts makes. */
 
 import type { RRset } from "../../../dns/zone/records.ts";
 import { baseOf, describeBase, type RRsetRow } from "../../store/zone-rows.ts";
 import { type Item, mergeItem, type Outcome } from "../changes.ts";
 import type { Rules } from "../decide.ts";
-import { applyDifference, type FieldPath, isSame, isSameAt, readField } from "../fields.ts";
+import { applyDifference, hasConflictIn, isSame, isSameAt, readField } from "../fields.ts";
 import { decodePast } from "../past.ts";
 import type { RRsetRows } from "./owners.ts";
 import { RRsetValues } from "./rrset-values.ts";
@@ -24,12 +24,8 @@ export interface Verdict {
   readonly pastText?: string | null;
 }
 
-/** `file`: the file wins in any case. `deletion`: the RRset must go. */
+/** Forces the result: the RRset of the file is served, or none at all. */
 export type Winner = "file" | "deletion";
-
-/** A deletion does not conflict with a new TTL. */
-const isSlight: Rules["isSlight"] = ({ before, after }) =>
-  readField(before, "data") === readField(after, "data");
 
 /** `inFile` has no records if the file lacks the RRset. */
 export function mergeRRset(
@@ -39,80 +35,89 @@ export function mergeRRset(
   winner?: Winner,
 ): Verdict {
   const { key, stored } = rows;
-  const stagedBase = past.staged.get(key);
-  const isUntouched = past.step.isEdit && stored?.base === baseOf(inFile) && !stagedBase;
-  if (isUntouched && winner === undefined && baseOf(stored) !== stored.base)
-    return { key, stored, row: stored };
+  const beforeRollout = past.beforeRollout.get(key);
+  const isUntouched =
+    past.step.isEdit && stored?.base === baseOf(inFile) && !beforeRollout && winner === undefined;
+  // A row that equals its base changes nothing, and is merged so that it goes.
+  if (isUntouched && baseOf(stored) !== stored.base) return { key, stored, row: stored };
 
   const values = new RRsetValues(inFile);
+  // For an edit, the pasts have not been scanned.
   const pastText = rows.pastText ?? (past.step.isEdit ? past.read(key) : null);
-  const { item, current } = readItem(past, rows, inFile, values, pastText);
+  const item = readItem(past, rows, inFile, values, pastText);
 
   // A change during the rollout of the file is newer than that file, and wins.
-  const staged =
-    stagedBase && winner !== "file"
-      ? { before: values.fromBase(stagedBase), after: current }
+  const inRollout =
+    beforeRollout && winner !== "file"
+      ? { before: values.fromBase(beforeRollout), after: item.row?.after ?? null }
       : null;
-  const isWon = (path: FieldPath): boolean =>
-    staged !== null && !isSameAt(path, staged.before, staged.after);
-  const outcome = decide(past, item, { isOverridden: winner === "file", isWon });
-  let value = staged ? applyDifference(outcome.value, staged) : outcome.value;
-  if (winner === "deletion") value = null;
+  const outcome = mergeRecordsAndTtl(past, item, {
+    isOverridden: winner === "file",
+    isWonInRollout: (path) =>
+      inRollout !== null && !isSameAt(path, inRollout.before, inRollout.after),
+  });
+  const merged = inRollout ? applyDifference(outcome.value, inRollout) : outcome.value;
+  const served = winner === "deletion" ? null : merged;
 
-  const wanted = values.toRRset(outcome.wanted);
-  const isLost = (field: string): boolean =>
-    outcome.conflicts.some(([name = field]) => name === field) &&
-    readField(value, field) !== readField(outcome.wanted, field);
-  const lost = { ...wanted, isOnlyTtl: !isLost("data") };
-
-  const row = isSame(value, item.inFile)
+  const lost = findLost(values, outcome, served);
+  const row = isSame(served, item.inFile)
     ? undefined
-    : { ...values.toRRset(value), ...describeBase(inFile) };
-  const isKept = row && stored?.base === row.base && baseOf(stored) === baseOf(row);
+    : { ...values.toRRset(served), ...describeBase(inFile) };
+  const isAsStored = row && stored?.base === row.base && baseOf(stored) === baseOf(row);
   const nextText = past.encode(values.toStored(outcome.changes));
   return {
     key,
     stored,
-    row: isKept ? stored : row,
-    ...((isLost("data") || isLost("ttl")) && { lost }),
+    row: isAsStored ? stored : row,
+    ...(lost && { lost }),
     ...(nextText !== pastText && { pastText: nextText }),
   };
 }
 
-/** `current` is what was served before this file, if the RRset has been changed. */
 function readItem(
   past: ZonePast,
   { key, stored }: RRsetRows,
   rrsetInFile: RRset,
   values: RRsetValues,
   pastText: string | null,
-) {
+): Item {
   const inFile = values.fromRRset(rrsetInFile);
-  const current = stored ? values.fromRRset(stored) : null;
+  const inStore = stored ? values.fromRRset(stored) : null;
   const exported = past.atExport.get(key);
+  // Where it is not known what the export had, the file stands in for that, so the later change stays.
   const exportedValue = exported ? values.fromRRset(exported) : inFile;
   const changes = values.fromStored(decodePast(pastText));
 
-  // Only the row of an RRset that the file lacks is ever deleted by a request.
-  const isDeleted = stored === undefined && past.deletedKeys.has(key);
-  const row =
-    stored || isDeleted
-      ? { before: stored ? values.fromBase(stored) : null, after: current }
-      : undefined;
-  // Where it is not known what the export had, the file stands in for that, so the later change stays.
-  const isUnexported = past.step.exportedAt !== undefined && past.isUnexported(rrsetInFile);
-  const isLater = exported !== undefined || isUnexported;
-  const atExport = isLater ? { value: isUnexported ? inFile : exportedValue } : undefined;
-  const item: Item = { past: changes, row, inFile, atExport };
-  return { item, current };
+  let row: Item["row"];
+  if (stored) row = { before: values.fromBase(stored), after: inStore };
+  // A request deletes a row only if the file lacks the RRset too.
+  else if (past.deletedKeys.has(key)) row = { before: null, after: null };
+
+  let atExport: Item["atExport"];
+  const isLeftOut = past.step.exportedAt !== undefined && past.isUnexported(rrsetInFile);
+  if (isLeftOut) atExport = { value: inFile };
+  else if (past.atExport.has(key)) atExport = { value: exportedValue };
+
+  return { past: changes, row, inFile, atExport };
 }
 
 /** If the records are overridden, so is their TTL. */
-function decide({ step, losesFile }: ZonePast, item: Item, rules: Rules): Outcome {
+function mergeRecordsAndTtl({ step, losesFile }: ZonePast, item: Item, rules: Rules): Outcome {
   const outcome = mergeItem(step, item, { ...rules, isSlight, hasNoFile: losesFile });
   const hasLostData = outcome.conflicts.some(([field]) => field === "data");
   if (!hasLostData || isSame(outcome.value, item.inFile)) return outcome;
   return mergeItem(step, item, { ...rules, isSlight, isOverridden: true });
+}
+
+/** A deletion does not conflict with a new TTL. */
+const isSlight: Rules["isSlight"] = ({ before, after }) =>
+  readField(before, "data") === readField(after, "data");
+
+function findLost(values: RRsetValues, { wanted, conflicts }: Outcome, served: unknown) {
+  const isLost = (field: string): boolean =>
+    hasConflictIn(conflicts, field) && readField(served, field) !== readField(wanted, field);
+  if (!isLost("data") && !isLost("ttl")) return undefined;
+  return { ...values.toRRset(wanted), isOnlyTtl: !isLost("data") };
 }
 
 /** Describes an overridden change as "name TYPE", with the TTL if only that is lost. */

@@ -21,7 +21,7 @@ export function* mergeZoneRows(
 ): Generator<Verdict> {
   const isSigned = isSignedFile(file);
   // A change may have deleted its row.
-  const otherKeys = [...past.deletedKeys, ...past.staged.keys()];
+  const otherKeys = [...past.deletedKeys, ...past.beforeRollout.keys()];
   for (const owner of groupRowsByOwner(rows, past.scan(), otherKeys))
     yield* mergeOwner(past, owner, listFileRRsetsAt(file, owner.owner), isSigned);
 }
@@ -44,26 +44,34 @@ function mergeOwner(
   };
   for (const { type } of rrsets) merge(type, isSigned ? "file" : undefined);
 
-  const listWithRecords = (): (Verdict & { readonly row: RRsetRow })[] =>
-    [...byType.values()].flatMap(({ row, ...rest }) =>
-      row?.rdatas.length ? { ...rest, row } : [],
-    );
-
-  for (const { key, row } of past.staged.size > 0 ? listWithRecords() : []) {
-    if (!past.staged.has(key)) continue;
-    // ALIAS has a private type number. A file that has it beside addresses uses it for data of its own.
-    const clashes = (rrset: RRset): boolean =>
-      excludes(rrset.type, row.type) || (hasBlockedAlias([rrset, row]) && !hasBlockedAlias(inFile));
-    for (const { type } of inFile.filter(clashes)) merge(type, "deletion");
+  if (past.beforeRollout.size > 0) {
+    for (const { key, row } of listWithRecords(byType)) {
+      if (!past.beforeRollout.has(key)) continue;
+      for (const { type } of listClashesInFile(row, inFile)) merge(type, "deletion");
+    }
   }
-
-  // A change that returns from the past also gives way to the stored rows, which were written without regard to it.
-  const served = listWithRecords();
-  const fromFile = inFile.filter(({ type }) => byType.get(type)?.row === undefined);
-  const fromStore = served.flatMap(({ stored, row }) => (stored ? row : []));
-  for (const { row, stored } of served) {
-    const rivals = stored ? fromFile : [...fromFile, ...fromStore];
-    if (rivals.some(({ type }) => excludes(type, row.type))) merge(row.type, "file");
-  }
+  for (const { row } of listExcluded(byType, inFile)) merge(row.type, "file");
   return byType.values();
+}
+
+type WithRecords = Verdict & { readonly row: RRsetRow };
+
+const listWithRecords = (byType: ReadonlyMap<number, Verdict>): WithRecords[] =>
+  [...byType.values()].filter((verdict): verdict is WithRecords => !!verdict.row?.rdatas.length);
+
+function listClashesInFile(row: RRset, inFile: readonly RRset[]): RRset[] {
+  // ALIAS has a private type number. A file that has it beside addresses uses it for data of its own.
+  const blocksAlias = (rrset: RRset) => hasBlockedAlias([rrset, row]) && !hasBlockedAlias(inFile);
+  return inFile.filter((rrset) => excludes(rrset.type, row.type) || blocksAlias(rrset));
+}
+
+/** Any row gives way to the file. One that returns from the past also gives way to the stored rows, which did not know it. */
+function listExcluded(byType: ReadonlyMap<number, Verdict>, inFile: readonly RRset[]) {
+  const served = listWithRecords(byType);
+  const fromFile = inFile.filter(({ type }) => byType.get(type)?.row === undefined);
+  return served.filter(({ row, stored }) => {
+    const excludesRow = ({ type }: RRset): boolean => excludes(type, row.type);
+    if (fromFile.some(excludesRow)) return true;
+    return !stored && served.some((other) => other.stored && excludesRow(other.row));
+  });
 }

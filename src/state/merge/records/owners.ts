@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Groups the input of a zone's merge by owner name: the stored RRset rows, their past,
- * and further keys. The sorted streams are read in step, so only the rows of one owner are in
- * memory at a time.
+ * Groups the input of a zone's merge by owner name: the stored RRset rows, their past, and further keys. The sorted streams
+ * are read in step, so only the rows of one owner are in memory at a time.
  */
 
 import { nameOfKey, type RRsetRow, rowKey } from "../../store/zone-rows.ts";
@@ -22,20 +21,18 @@ export interface OwnerRows {
 }
 
 /**
- * Yields the rows of each owner. `rows` and `past` must be sorted by key. If there are only
- * `rows`, it is enough that those of an owner are adjacent. `otherKeys` names RRsets that are
- * listed even without a row.
+ * `rows` and `past` must be sorted by key. If there are only `rows`, it is enough that those of an owner are adjacent.
+ * `otherKeys` names RRsets that are listed even without a row.
  */
 export function* groupRowsByOwner(
   rows: Iterable<RRsetRow>,
   past: Iterable<PastRow>,
   otherKeys: readonly string[],
 ): Generator<OwnerRows> {
-  const cursors = [
-    openCursor(rows, rowKey),
-    openCursor(past, ({ key }) => key),
-    openCursor(otherKeys.toSorted(), (key) => key),
-  ] as const;
+  const rowCursor = openCursor(rows, rowKey);
+  const pastCursor = openCursor(past, ({ key }) => key);
+  const keyCursor = openCursor(otherKeys.toSorted(), (key) => key);
+  const cursors = [rowCursor, pastCursor, keyCursor];
 
   for (;;) {
     let smallestKey: string | null = null;
@@ -52,9 +49,9 @@ export function* groupRowsByOwner(
       return rrsetByKey.get(key)!;
     };
 
-    for (const [key, row] of cursors[0].take(prefix)) entryFor(key).stored = row;
-    for (const [key, { text }] of cursors[1].take(prefix)) entryFor(key).pastText = text;
-    for (const [key] of cursors[2].take(prefix)) entryFor(key);
+    for (const [key, row] of rowCursor.take(prefix)) entryFor(key).stored = row;
+    for (const [key, { text }] of pastCursor.take(prefix)) entryFor(key).pastText = text;
+    for (const [key] of keyCursor.take(prefix)) entryFor(key);
 
     const rrsets = [...rrsetByKey.values()];
     yield { owner: (rrsets[0]!.stored ?? nameOfKey(smallestKey)).owner, rrsets };

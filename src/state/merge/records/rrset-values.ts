@@ -3,8 +3,9 @@
  * Converts the versions of one RRset to values of the merge, and back. An RRset has two fields, `ttl` and `data`. All records
  * together are one field, since a mixture of two sets is a set that nobody wrote.
  *
- * The records before a change are never served again, only compared. So the store has just their TTL and a digest, the
- * base. It stands for the same data as another version if that version, with the base's TTL, has the same digest.
+ * The records before a change are only compared, so the store has just a base: one digest of TTL and records. Example: the
+ * base is that of `300 A 192.0.2.1`, and the file has `60 A 192.0.2.1`. With the TTL 300, the file's records give the same
+ * digest, so only the TTL was edited.
  */
 
 import type { RRset } from "../../../dns/zone/records.ts";
@@ -65,15 +66,11 @@ export class RRsetValues {
       const [ttl = 0, ...texts] = (after as StoredAfter) ?? [];
       return this.fromRRset({ ttl, rdatas: texts.map((text) => Buffer.from(text, "base64")) });
     });
-    return stored.map((change, i) => {
-      const base = change.before as StoredBefore;
-      const before = base && this.fromBase(base);
-      return {
-        ...change,
-        before: before && { ...before, ttl: base!.ttl ?? before.ttl },
-        after: afters[i],
-      };
-    });
+    return stored.map((change, i) => ({
+      ...change,
+      before: this.#fromStoredBefore(change.before as StoredBefore),
+      after: afters[i],
+    }));
   }
 
   toStored(changes: readonly Change[]): Change[] {
@@ -82,6 +79,12 @@ export class RRsetValues {
       before: this.#toStoredBefore(change.before as RRsetValue),
       after: change.after === null ? null : encodeAfter(this.toRRset(change.after)),
     }));
+  }
+
+  #fromStoredBefore(stored: StoredBefore): RRsetValue {
+    if (stored === null) return null;
+    const value = this.fromBase(stored);
+    return value && { ...value, ttl: stored.ttl ?? value.ttl };
   }
 
   #toStoredBefore(value: RRsetValue): StoredBefore {

@@ -45,9 +45,8 @@ export const rrsetText = ({ owner, type }: Pick<RRset, "owner" | "type">): strin
   `${nameToText(owner)} ${typeText(type)}`;
 
 /**
- * Returns the serial with which a file is served. The first argument is the zone as the store has
- * it, and the second the file. An unchanged file keeps the zone's current serial. A changed one
- * gets its own serial or the current one plus 1, whichever is newer.
+ * Returns the serial with which a file is served. An unchanged file keeps the zone's current serial. A changed one gets its
+ * own serial or the current one plus 1, whichever is newer.
  */
 export function computeServedSerial(
   { file, serial: currentSerial }: Pick<ZoneHead, "file" | "serial">,

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads all that the merge of a zone with its next file needs beside the rows. One more kind of row belongs to it:
+ * Reads all that the merge of a zone with its next file needs beside the rows: the past (../past.ts), and the RRsets that
+ * requests have changed while that file was on its way, that is after its export or during its rollout. A change during a
+ * rollout wins over the file, so the request notes it in a row of its own:
  *
- *   staged r <owner> <type>    the RRset was changed while a file was being rolled out: the digest of that file, and the
- *                              base of the RRset before that
+ *   staged r <owner> <type>    "<digest of the staged file> <digest of the RRset before the change> <its TTL>"
  */
 
 import type { RRset } from "../../../dns/zone/records.ts";
@@ -27,6 +28,7 @@ import {
   type Past,
   readKnownFiles,
   readPast,
+  type StoredFiles,
   staleExportText,
 } from "../past.ts";
 import { shortDigest, type ZoneExport } from "./export-line.ts";
@@ -38,16 +40,16 @@ export interface ChangedFile {
   readonly digest: string;
   /** Its export line, if it has one. */
   readonly exported?: ZoneExport | undefined;
-  /** A cluster has had it before. */
+  /** A cluster has had this file before. */
   readonly isRollback?: boolean | undefined;
   /** Whether an export leaves this RRset out. */
   readonly isUnexported?: (rrset: RRset) => boolean;
 }
 
 export interface ZonePast extends Past {
-  /** By key: the RRsets that were changed while the file was being rolled out, as they were before that. */
-  readonly staged: ReadonlyMap<string, Base>;
-  /** By key: those that were changed after a new export, as it had them. Null if that is not known. */
+  /** By key: the RRsets that were changed during the rollout of the file, as they were before that. */
+  readonly beforeRollout: ReadonlyMap<string, Base>;
+  /** By key: the RRsets that were changed after a new export, as it had them. Null if the history does not show that. */
   readonly atExport: ReadonlyMap<string, RRset | null>;
   /** The keys of the rows that requests have deleted since the last merge. */
   readonly deletedKeys: ReadonlySet<string>;
@@ -60,7 +62,7 @@ export interface ZonePast extends Past {
 
 export const NO_ZONE_PAST: ZonePast = {
   ...NO_PAST,
-  staged: new Map(),
+  beforeRollout: new Map(),
   atExport: new Map(),
   deletedKeys: new Set(),
   isUnexported: () => false,
@@ -74,9 +76,8 @@ export function readZonePast(
   { digest, exported, isRollback = false, isUnexported = () => false }: ChangedFile,
   onMany?: () => void,
 ): ZonePast {
-  const apex = apexOfScope(scope)!;
   const head = readZoneHead(reader, scope);
-  const known = listKnownFiles(reader, scope, head);
+  const known = addFileInForce(readKnownFiles(reader, scope), head);
   // A zone without a file has seen no change, like the oldest file, so this counts as a rollback.
   const losesFile = digest === NO_FILE;
   const file = {
@@ -85,58 +86,67 @@ export function readZonePast(
     isRollback: isRollback || losesFile,
   };
   // An export line names the files that it was made from. If none is known, it comes from another store.
-  const mayBeOwn = known.files.some((one) => exported?.sources.includes(one.digest));
+  const mayBeOwn = known.files.some((knownFile) => exported?.sources.includes(knownFile.digest));
   const past = readPast(reader, scope, file, { known, mayBeOwn, onMany });
 
   const deletedKeys = new Set(reader.deletedAfter(scope, RRSET_KEYS, head.fileVersion));
   const atExport = findRRsetsAtExport(reader, scope, past);
-  const isStale = atExport.size > 0 && isStaleExport(past, (change) => change.apex === apex);
-  const lostLine = hasLostLine(known, past, file) ? lostLineText(`the file of ${apex}`) : undefined;
+  const beforeRollout = readStagedRows(reader, scope, digest, onMany);
 
-  const staged = readInPages(reader, scope, STAGED_KEYS, onMany).flatMap(({ key, value }) => {
-    const [stagedDigest, digestBefore = "", ttl] = Buffer.from(value).toString().split(" ");
-    const base: Base = { base: digestBefore, baseTtl: ttl ? Number(ttl) : undefined };
-    return stagedDigest === digest ? [[key.slice(STAGED_KEYS.length), base] as const] : [];
-  });
-  return {
-    ...past,
-    staged: new Map(staged),
-    atExport,
-    deletedKeys,
-    isUnexported,
-    losesFile,
-    warning: isStale ? staleExportText(`this export of ${apex}`) : lostLine,
-  };
+  const apex = apexOfScope(scope)!;
+  const isStale = atExport.size > 0 && isStaleExport(past, (change) => change.apex === apex);
+  let warning: string | undefined;
+  if (isStale) warning = staleExportText(`this export of ${apex}`);
+  else if (hasLostLine(known, past, file)) warning = lostLineText(`the file of ${apex}`);
+
+  return { ...past, beforeRollout, atExport, deletedKeys, isUnexported, losesFile, warning };
 }
 
 /**
- * The list of versions is written only by a merge, so it lacks the file that a zone had at its first change. The row `file`
- * names that file, and it has seen all that the store had before that row.
+ * Only a merge writes the list of known files, so it lacks the file that a zone had at its first change. The zone's head
+ * names that file, which has seen all that the store had before.
  */
-function listKnownFiles(reader: StoreReader, scope: string, { file, fileVersion }: ZoneHead) {
-  const known = { ...readKnownFiles(reader, scope), mergedAt: fileVersion };
-  const digest = file && shortDigest(file.digest);
-  if (digest === null || known.files[0]?.digest === digest) return known;
+function addFileInForce(stored: StoredFiles, { file, fileVersion }: ZoneHead): StoredFiles {
+  const known = { ...stored, mergedAt: fileVersion };
+  if (file === null) return known;
+
+  const digest = shortDigest(file.digest);
+  if (known.files[0]?.digest === digest) return known;
 
   const others = known.files.filter((other) => other.digest !== digest);
   return { ...known, files: [{ digest, upTo: fileVersion - 1, marks: [] }, ...others] };
 }
 
-function findRRsetsAtExport(reader: StoreReader, scope: string, { step, later, mergedAt }: Past) {
+function findRRsetsAtExport(reader: StoreReader, scope: string, past: Past): ZonePast["atExport"] {
+  const { step, sinceExport: history, mergedAt } = past;
   const atExport = new Map<string, RRset | null>();
   if (step.exportedAt === undefined) return atExport;
 
-  // Rows written after the export count as changed, since some changes have no entry in the history of undo (`later`). A
-  // merge writes rows too, so those up to the last merge are left to that history, unless it has a gap (null).
-  const since = later === null ? step.exportedAt : Math.max(step.exportedAt, mergedAt);
+  // Some changes have no entry in the history, so a row that was written after the export counts as changed. But a merge
+  // writes rows too. So the rows up to the last merge count only if the history has a gap.
+  const since = history === null ? step.exportedAt : Math.max(step.exportedAt, mergedAt);
   for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) atExport.set(key, null);
+  if (history === null) return atExport;
 
-  for (const { apex, sets = [] } of later ?? []) {
+  // The export had what the first later change of an RRset has replaced.
+  for (const { apex, sets = [] } of history) {
     if (apex !== apexOfScope(scope)) continue;
-    for (const former of sets)
-      if (!atExport.get(former[0])) atExport.set(former[0], rrsetFromFormerSet(former));
+    for (const replaced of sets) {
+      const key = replaced[0];
+      if (!atExport.get(key)) atExport.set(key, rrsetFromFormerSet(replaced));
+    }
   }
   return atExport;
+}
+
+function readStagedRows(reader: StoreReader, scope: string, digest: string, onMany?: () => void) {
+  const bases = new Map<string, Base>();
+  for (const { key, value } of readInPages(reader, scope, STAGED_KEYS, onMany)) {
+    const [fileDigest, base = "", ttl] = Buffer.from(value).toString().split(" ");
+    if (fileDigest !== digest) continue;
+    bases.set(key.slice(STAGED_KEYS.length), { base, baseTtl: ttl ? Number(ttl) : undefined });
+  }
+  return bases;
 }
 
 /** Returns the write that notes a change during the rollout of the file with this digest. Only the first is noted. */

@@ -33,10 +33,7 @@ export type Field = (typeof FIELDS)[number];
 /** The parts of a zone that hold its settings. Most fields are in `transfer`. */
 type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
 
-/**
- * Returns a value that is equal for settings with equal effects. For example, an export names a
- * server by an id where the API has its address.
- */
+/** Equal for settings with equal effects. For example, an export names a server by an id where the API has its address. */
 function findEffect(
   files: DesiredState,
   { transfer, strict = false, dnssec }: Decoded,
@@ -91,12 +88,8 @@ export function withFields<Z extends Decoded>(
   let { transfer } = zone;
   for (const field of fields) {
     if (field === "strict" || field === "dnssec") merged = copyKey(merged, apiZone, field);
-    else
-      transfer = copyKey(
-        transfer,
-        apiZone.transfer,
-        field === "transferSteered" ? "steered" : field,
-      );
+    else if (field === "transferSteered") transfer = copyKey(transfer, apiZone.transfer, "steered");
+    else transfer = copyKey(transfer, apiZone.transfer, field);
   }
 
   // The members of a catalog get these fields too.
@@ -149,10 +142,7 @@ export function withValues(
   return Object.fromEntries(all.filter(([, value]) => value !== undefined));
 }
 
-/**
- * Writes a rule as a bare prefix or `any` if it needs neither a key nor TLS, and otherwise as a
- * mapping.
- */
+/** A rule that needs neither a key nor TLS is written as a bare prefix, or `any`. */
 function formatAccessRule({ prefix, key, ...overTls }: AccessRule): unknown {
   if (key === null && !overTls.tls) return prefix ?? "any";
   return { ...(prefix !== null && { prefix }), ...(key !== null && { key }), ...overTls };

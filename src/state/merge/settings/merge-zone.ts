@@ -13,15 +13,16 @@ import { decodeApiZoneSettings, hasPrimaries } from "../../../steering/resource/
 import type { StoreReader } from "../../store/reader.ts";
 import { listUnseen, markSeen, mergeChanges, OPEN, type Outcome } from "../changes.ts";
 import { readConfigPast, ZONES_PAST_SCOPE } from "../configuration.ts";
+import { hasConflictIn } from "../fields.ts";
 import { NO_PAST, type Past, type StoredFiles, UNREADABLE_PAST } from "../past.ts";
-import { hasSeen } from "../positions.ts";
-import { FIELDS, type FieldTexts, fieldText, readFieldTexts } from "./fields.ts";
+import { hasSeen, type Step } from "../positions.ts";
+import { FIELDS, type Field, type FieldTexts, fieldText, readFieldTexts } from "./fields.ts";
 import {
   DELETION,
   decodeZonePast,
   isCreation,
   isDeletion,
-  listOfLastZone,
+  listSinceDeletion,
   listZoneChanges,
   type ReadTexts,
   sumSettings,
@@ -63,30 +64,33 @@ export function readZonesStep(
     getOrCompute(textsBySettings, JSON.stringify(settings), () =>
       readFieldTexts(files, decodeApiZoneSettings(settings, files)),
     );
-  const atExport = new Map<string, ZoneAtExport | null>();
-  const withoutStore = { past: NO_PAST, atExport: new Map(), readTexts };
-  if (reader === null) return withoutStore;
+  if (reader === null) return { past: NO_PAST, atExport: new Map(), readTexts };
 
   try {
     const past = readConfigPast(reader, ZONES_PAST_SCOPE, files, known);
-    for (const apex of past.later === null
-      ? reader.keysBetween(scope, "", past.step.exportedAt!)
-      : [])
-      atExport.set(apex, null);
-
-    for (const [apex, changes] of Map.groupBy(
-      past.later ?? [],
-      (change) => change.zone && change.apex,
-    )) {
-      if (apex === undefined) continue;
-      const settings = changes[0]!.zone!.properties?.settings ?? null;
-      const wasDeleted = changes.some(({ zone }) => zone!.tag === null);
-      atExport.set(apex, { texts: settings && readTexts(settings), settings, wasDeleted });
-    }
-    return { past, atExport, readTexts };
+    return { past, atExport: findZonesAtExport(reader, scope, past, readTexts), readTexts };
   } catch {
-    return { ...withoutStore, past: UNREADABLE_PAST };
+    return { past: UNREADABLE_PAST, atExport: new Map(), readTexts };
   }
+}
+
+function findZonesAtExport(reader: StoreReader, scope: string, past: Past, readTexts: ReadTexts) {
+  const atExport = new Map<string, ZoneAtExport | null>();
+  if (past.sinceExport === null) {
+    for (const apex of reader.keysBetween(scope, "", past.step.exportedAt!))
+      atExport.set(apex, null);
+    return atExport;
+  }
+
+  // An entry of the history has `zone` if it has changed settings. The first one has replaced those of the export.
+  const byApex = Map.groupBy(past.sinceExport, ({ zone, apex }) => zone && apex);
+  for (const [apex, entries] of byApex) {
+    if (apex === undefined) continue;
+    const settings = entries[0]!.zone!.properties?.settings ?? null;
+    const wasDeleted = entries.some(({ zone }) => zone!.tag === null);
+    atExport.set(apex, { texts: settings && readTexts(settings), settings, wasDeleted });
+  }
+  return atExport;
 }
 
 /** Returns null if the row needs no change. */
@@ -103,31 +107,20 @@ export function mergeZone(
 
   const inFile = zone ? readFieldTexts(files, zone) : null;
   const found = step.atExport.get(apex);
-  // Without the history, the files stand in for the export as it was written, so all later changes stay.
-  const standIn = {
-    texts: inFile,
-    settings: inFile && (row.settings ?? row.exported?.settings ?? {}),
-    wasDeleted: false,
-  };
-  const atExport = found === null ? (row.settings || row.wasInFiles ? standIn : undefined) : found;
-
+  const atExport = found === null ? guessZoneAtExport(row, inFile) : found;
   const pastText = row.wasInFiles ? past.read(apex) : null;
-  const all = listZoneChanges(
-    past.step,
-    decodeZonePast(pastText, readTexts),
-    row,
-    readTexts,
-    atExport,
-  );
-  const outcome = mergeZoneChanges(step, separateZones(step, all, zone), zone, inFile);
-  const next = toRow(step, files, row, outcome, inFile);
+  const earlier = decodeZonePast(pastText, readTexts);
+  const all = listZoneChanges(past.step, earlier, row, readTexts, atExport);
 
+  const outcome = mergeZoneChanges(past.step, separateZones(past.step, all, zone), zone, inFile);
+  const next = toRow(past.step, files, row, outcome, inFile);
   // A zone that no files have had needs no past.
   const isOnlyOfApi =
     !row.wasInFiles && inFile === null && outcome.changes.every(({ version }) => version === OPEN);
   const nextText = isOnlyOfApi ? null : past.encode(outcome.changes.map(toStoredChange));
-  const creation = listUnseen(past.step.to, listOfLastZone(all)).find(isCreation);
-  const isAdopted = zone !== undefined && creation !== undefined && !outcome.isIgnored;
+
+  const isCreationUnseen = listUnseen(past.step.to, listSinceDeletion(all)).some(isCreation);
+  const isAdopted = zone !== undefined && isCreationUnseen && !outcome.isIgnored;
   const hidesRecords = isAdopted && !hasOwnFile(zone) && !hasPrimaries(all.at(-1)!.settings!);
   const overridden = describeConflicts(files, apex, all, outcome, isAdopted ? zone : undefined);
   if (hidesRecords)
@@ -147,29 +140,30 @@ function isUntouched(files: DesiredState, zone: Zone | undefined, row: ZoneRow):
   const { settings, exported, isDeleted } = row;
   if (isDeleted) return zone !== undefined;
   if (exported === undefined) return settings === null || zone === undefined;
+  if (zone === undefined) return false;
 
   const fields = changedFields(exported);
-  return (
-    zone !== undefined &&
-    (fields.length === 0 || hasSameRole(zone, exported.settings)) &&
-    fields.every((field) => exported.bases[field] === fieldText(files, zone, field))
-  );
+  if (fields.length > 0 && !hasSameRole(zone, exported.settings)) return false;
+  return fields.every((field) => exported.bases[field] === fieldText(files, zone, field));
 }
 
-/** Older files that have a zone of this name, and have seen an earlier creation, mean that earlier zone. */
-function separateZones(
-  { past: { step } }: ZonesStep,
-  changes: readonly ZoneChange[],
-  zone: Zone | undefined,
-) {
-  const last = changes.findLastIndex(isCreation);
-  const earlier = listOfLastZone(changes.slice(0, Math.max(0, last)));
-  const meansEarlier =
-    zone && !step.isEdit && earlier.length > 0 && !hasSeen(step.to, changes[last]!);
-  if (!meansEarlier) return changes;
+/** Without the history, the files stand in for the export as it was written, so all later changes stay. */
+function guessZoneAtExport(row: ZoneRow, inFile: FieldTexts | null): ZoneAtExport | undefined {
+  if (!row.settings && !row.wasInFiles) return undefined;
+  const settings = row.settings ?? row.exported?.settings ?? {};
+  return { texts: inFile, settings: inFile === null ? null : settings, wasDeleted: false };
+}
 
-  const { version, seenBy } = changes[last]!;
-  return changes.toSpliced(last, 0, { ...DELETION, version, seenBy });
+/** Older files that have not seen the last of two creations mean the earlier zone. So a deletion is put between the two. */
+function separateZones(step: Step, changes: readonly ZoneChange[], zone: Zone | undefined) {
+  if (zone === undefined || step.isEdit) return changes;
+
+  const createdAt = changes.findLastIndex(isCreation);
+  const hasEarlierZone = createdAt > 0 && !isDeletion(changes[createdAt - 1]!);
+  if (!hasEarlierZone || hasSeen(step.to, changes[createdAt]!)) return changes;
+
+  const { version, seenBy } = changes[createdAt]!;
+  return changes.toSpliced(createdAt, 0, { ...DELETION, version, seenBy });
 }
 
 interface ZoneOutcome extends Outcome<ZoneChange> {
@@ -177,25 +171,24 @@ interface ZoneOutcome extends Outcome<ZoneChange> {
   readonly isIgnored: boolean;
 }
 
+/** An unseen deletion ends a zone. Only the changes after it are merged, as those of a zone that the files lack. */
 function mergeZoneChanges(
-  { past: { step } }: ZonesStep,
+  step: Step,
   changes: readonly ZoneChange[],
   zone: Zone | undefined,
   inFile: FieldTexts | null,
 ): ZoneOutcome {
-  const unseen = listUnseen(step.to, changes);
-  const ended = changes.slice(0, changes.lastIndexOf(unseen.findLast(isDeletion)!) + 1);
+  const end = changes.findLastIndex((change) => isDeletion(change) && !hasSeen(step.to, change));
+  const ended = changes.slice(0, end + 1);
+  const rest = changes.slice(end + 1);
   const isIgnored = zone !== undefined && ended.length > 0;
-  const rest = changes.slice(ended.length);
 
   // The settings of a primary do not fit a secondary, nor the reverse.
   const settings = rest.at(-1)?.settings;
-  const isOverridden =
-    !isIgnored && zone !== undefined && !!settings && !hasSameRole(zone, settings);
-  const outcome = mergeChanges(step, rest, isIgnored ? null : inFile, {
-    isOverridden,
-    isAddedWhole: true,
-  });
+  const hasOtherRole = !isIgnored && !!zone && !!settings && !hasSameRole(zone, settings);
+  const rules = { isOverridden: hasOtherRole, isAddedWhole: true };
+  const outcome = mergeChanges(step, rest, isIgnored ? null : inFile, rules);
+
   // Files that lack the zone agree with its deletion.
   const earlier = ended.map((change) =>
     isIgnored || hasSeen(step.to, change) ? change : markSeen(step, change),
@@ -204,23 +197,23 @@ function mergeZoneChanges(
 }
 
 function toRow(
-  { past: { step } }: ZonesStep,
+  step: Step,
   files: DesiredState,
   row: ZoneRow,
   { value, changes, isIgnored }: ZoneOutcome,
   inFile: FieldTexts | null,
 ): ZoneRow {
-  const ofLastZone = listOfLastZone(changes);
-  const sinceCreation = ofLastZone.slice(Math.max(0, ofLastZone.findLastIndex(isCreation)));
-  const settings = sinceCreation.length === 0 ? null : sumSettings(sinceCreation);
-  if (isIgnored) return { settings: value === null ? null : settings, isDeleted: true };
-  if (value === null || inFile === null) return { settings: value === null ? null : settings };
+  const sinceDeletion = listSinceDeletion(changes);
+  const sinceCreation = sinceDeletion.slice(Math.max(0, sinceDeletion.findLastIndex(isCreation)));
+  const hasSettings = value !== null && sinceCreation.length > 0;
+  const settings = hasSettings ? sumSettings(sinceCreation) : null;
+  if (isIgnored) return { settings, isDeleted: true };
+  if (settings === null || inFile === null) return { settings };
 
   // A zone that is written into the files by hand belongs to them alone.
   const isOfExport = files.exportPoint !== undefined && (row.settings !== null || !step.isEdit);
   const served = FIELDS.filter((field) => (value as FieldTexts)[field] !== inFile[field]);
-  if (settings === null || !(row.exported || isOfExport || served.length > 0))
-    return { settings: null };
+  if (!row.exported && !isOfExport && served.length === 0) return { settings: null };
 
   const bases = Object.fromEntries(served.map((field) => [field, inFile[field]]));
   return { settings: null, exported: { settings, bases } };
@@ -235,14 +228,16 @@ function describeConflicts(
   adopting: Zone | undefined,
 ): string[] {
   const settings = changes.at(-1)?.settings ?? {};
+  const isSetByApi = (field: Field): boolean =>
+    adopting
+      ? field in settings
+      : changes.some(({ before, after }) => before && after && before[field] !== after[field]);
+  const isReplaced = (field: Field): boolean => {
+    const text = (wanted as FieldTexts)[field];
+    return text !== undefined && text !== (value as FieldTexts | null)?.[field];
+  };
   const lost: string[] = FIELDS.filter(
-    (field) =>
-      conflicts.some(([name = field]) => name === field) &&
-      (adopting
-        ? field in settings
-        : changes.some(({ before, after }) => before && after && before[field] !== after[field])) &&
-      (wanted as FieldTexts)[field] !== undefined &&
-      (wanted as FieldTexts)[field] !== (value as FieldTexts | null)?.[field],
+    (field) => hasConflictIn(conflicts, field) && isSetByApi(field) && isReplaced(field),
   );
   const isCatalog = adopting && decodeApiZoneSettings(settings, files).transfer.catalog;
   if (isCatalog && !adopting.transfer.catalog) lost.push("catalog");

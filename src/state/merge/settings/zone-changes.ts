@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists the changes of one zone of the API: its creation, changes of its settings, and its deletion.
+ * Lists the changes of one zone of the API: its creation, changes of its settings, and its deletion. They come from its
+ * past, from its row, and from what a new export had of it.
  *
- * Fields are compared by their effect, as a text (fields.ts): `allowTransfer: [second]` and the address of that remote give
- * the same one. The effect depends on the files, so the store has the `settings` as written, and `after` is computed from them.
+ * The merge compares each field as a text of its effect (fields.ts): `allowTransfer: [second]` and the address of that remote
+ * give the same text. The effect depends on the files, so the store keeps `settings`, and `after` is computed from them.
  */
 
 import type { ZoneSettings } from "../../../steering/resource/zone-settings.ts";
-import { type Change, listUnseen, OPEN, splitAtExport } from "../changes.ts";
+import { type Change, dateAsExported, listUnseen, OPEN, splitAtExport } from "../changes.ts";
 import { sumDifferences } from "../fields.ts";
 import { decodePast } from "../past.ts";
-import type { Step } from "../positions.ts";
+import type { Position, Step } from "../positions.ts";
 import { FIELDS, type Field, type FieldTexts, withValues } from "./fields.ts";
 import { changedFields, type ZoneRow } from "./zone-row.ts";
 
@@ -18,6 +19,7 @@ import { changedFields, type ZoneRow } from "./zone-row.ts";
 export interface ZoneChange extends Change {
   readonly before: FieldTexts | null;
   readonly after: FieldTexts | null;
+  /** All settings, as the request has written them. */
   readonly settings: ZoneSettings | null;
 }
 
@@ -37,47 +39,6 @@ export const DELETION: ZoneChange = { before: {}, after: null, settings: null, v
 export const isDeletion = ({ after }: ZoneChange): boolean => after === null;
 export const isCreation = ({ before }: ZoneChange): boolean => before === null;
 
-const pick = (texts: FieldTexts, fields: readonly string[]): FieldTexts =>
-  Object.fromEntries(fields.map((field) => [field, texts[field as Field]]));
-
-export function decodeZonePast(text: string | null, readTexts: ReadTexts): ZoneChange[] {
-  return decodePast(text).map((change) => {
-    const [before, settings] = [
-      change.before as FieldTexts | null,
-      change.after as ZoneSettings | null,
-    ];
-    const after = settings && pick(readTexts(settings), before ? Object.keys(before) : FIELDS);
-    return { ...change, before, after, settings };
-  });
-}
-
-export function toStoredChange({ settings, ...change }: ZoneChange): Change {
-  const before = change.before && pick(change.before, listChangedFields({ ...change, settings }));
-  return { ...change, before, after: settings };
-}
-
-function listChangedFields({ before, after }: ZoneChange): readonly Field[] {
-  return after === null ? [] : FIELDS.filter((field) => before?.[field] !== after[field]);
-}
-
-/** The changes since the last deletion. */
-export const listOfLastZone = (changes: readonly ZoneChange[]): readonly ZoneChange[] =>
-  changes.slice(changes.findLastIndex(isDeletion) + 1);
-
-/**
- * The settings after these changes. A request sends all settings, also those that come from an edit of the files. So each
- * field is taken from the last request that has changed it.
- */
-export function sumSettings(changes: readonly ZoneChange[]): ZoneSettings {
-  const values = changes.flatMap((change) =>
-    (isCreation(change) ? FIELDS : listChangedFields(change)).map(
-      (field) => [field, change.settings![field]] as const,
-    ),
-  );
-  return withValues(changes.at(-1)!.settings!, values);
-}
-
-/** Adds the changes that only the row shows, and dates all for a new export. */
 export function listZoneChanges(
   step: Step,
   past: readonly ZoneChange[],
@@ -85,66 +46,107 @@ export function listZoneChanges(
   readTexts: ReadTexts,
   atExport: ZoneAtExport | undefined,
 ): readonly ZoneChange[] {
-  const create = (settings: ZoneSettings | null): ZoneChange[] =>
-    settings === null
-      ? []
-      : [{ before: null, after: readTexts(settings), settings, version: OPEN }];
-
   // The export has a zone that was deleted since, and perhaps created again.
   if (atExport?.wasDeleted) {
-    const earlier = [
-      ...past,
-      ...(listOfLastZone(past).length > 0 ? [] : create(atExport.settings)),
-    ];
-    return [...splitAtExport(step, earlier, undefined), DELETION, ...create(row.settings)];
+    const isInPast = listSinceDeletion(past).length > 0;
+    const exported = isInPast ? past : [...past, ...listCreation(atExport.settings, readTexts)];
+    return [...dateAsExported(step, exported), DELETION, ...listCreation(row.settings, readTexts)];
   }
 
-  const changes = [...past, ...listOpenChanges(step, past, row, readTexts, create)];
-  const open = changes.at(-1);
-  if (atExport === undefined || open === undefined) return splitAtExport(step, changes, undefined);
-
-  // The open change may have only some fields. The others are as the export had them.
-  const { texts } = atExport;
-  const complete = (value: FieldTexts | null) => value && { ...texts, ...value };
-  const whole = isDeletion(open)
-    ? { ...open, before: texts ?? {} }
-    : { ...open, before: complete(open.before), after: complete(open.after) };
-  // The part that the split makes end at `texts` gets the settings that the export had.
-  return splitAtExport(step, changes.with(-1, whole), { value: texts }).map((change) =>
-    change.after === texts ? { ...change, settings: atExport.settings } : change,
-  );
+  const changes = [...past, ...listOpenChanges(step.from, past, row, readTexts)];
+  if (atExport === undefined || changes.length === 0) return dateAsExported(step, changes);
+  return splitZoneAtExport(step, changes, atExport);
 }
 
-/**
- * Returns what the row has beyond the past. The row has `settings` for a zone of the API, `exported` for one that the files
- * have from an export, and `isDeleted` if the API has deleted the zone of the files, with `settings` if it then made another.
- */
+function listCreation(settings: ZoneSettings | null, readTexts: ReadTexts): ZoneChange[] {
+  if (settings === null) return [];
+  return [{ before: null, after: readTexts(settings), settings, version: OPEN }];
+}
+
+/** Returns what the row has beyond the past. */
 function listOpenChanges(
-  { from }: Step,
+  position: Position,
   past: readonly ZoneChange[],
   { settings, exported, isDeleted }: ZoneRow,
   readTexts: ReadTexts,
-  create: (settings: ZoneSettings | null) => ZoneChange[],
 ): ZoneChange[] {
-  const unseen = listUnseen(from, past);
-  const ofLastZone = listOfLastZone(unseen);
-  const isDeletedAgain = settings === null && ofLastZone.length > 0;
-  const hasNewDeletion = isDeleted && (!unseen.some(isDeletion) || isDeletedAgain);
-  if (hasNewDeletion) return [DELETION, ...create(settings)];
+  const unseen = listUnseen(position, past);
+  const sinceDeletion = listSinceDeletion(unseen);
 
-  const sum =
-    ofLastZone.length === 0
-      ? null
-      : (sumDifferences(ofLastZone) as Pick<ZoneChange, "before" | "after">);
-  // If the past has the creation of this zone, only its settings can be new.
-  if (settings !== null)
-    return sum?.before === null
-      ? [{ before: sum.after, after: readTexts(settings), settings, version: OPEN }]
-      : create(settings);
+  // The API has deleted the zone of the files, and the past lacks that. Or it has also deleted the zone that it made next.
+  const isNextZoneGone = settings === null && sinceDeletion.length > 0;
+  const hasNewDeletion = isDeleted && (!unseen.some(isDeletion) || isNextZoneGone);
+  if (hasNewDeletion) return [DELETION, ...listCreation(settings, readTexts)];
+
+  // The zone belongs to the API. If the past has its creation, only its settings can be new.
+  const inPast = sinceDeletion.length > 0 ? sumTexts(sinceDeletion) : undefined;
+  if (settings !== null) {
+    const isCreatedInPast = inPast?.before === null;
+    if (!isCreatedInPast) return listCreation(settings, readTexts);
+    return [{ before: inPast.after, after: readTexts(settings), settings, version: OPEN }];
+  }
   if (exported === undefined) return [];
 
-  // The open change begins where the past ends. A field that the row no longer changes has gone back to where the past began.
-  const before = { ...exported.bases, ...sum?.after };
-  const after = { ...sum?.before, ...pick(readTexts(exported.settings), changedFields(exported)) };
+  // The files have the zone from an export. The open change begins where the past ends. Example: the past has `strict` from
+  // "default" to "true", and the row no longer changes that field. So the open change leads from "true" to "default".
+  const inRow = pick(readTexts(exported.settings), changedFields(exported));
+  const before = { ...exported.bases, ...inPast?.after };
+  const after = { ...inPast?.before, ...inRow };
   return [{ before, after, settings: exported.settings, version: OPEN }];
 }
+
+function splitZoneAtExport(step: Step, changes: readonly ZoneChange[], atExport: ZoneAtExport) {
+  const { texts, settings } = atExport;
+  // The split compares whole values, but the last change may have only some fields. The others are as the export had them.
+  const complete = (value: FieldTexts | null) => value && { ...texts, ...value };
+  const last = changes.at(-1)!;
+  const completed = isDeletion(last)
+    ? { ...last, before: texts ?? {} }
+    : { ...last, before: complete(last.before), after: complete(last.after) };
+
+  // The split copies `settings` to both parts. The first, which ends at `texts`, must get those of the export.
+  const split = splitAtExport(step, changes.with(-1, completed), texts);
+  return split.map((change) => (change.after === texts ? { ...change, settings } : change));
+}
+
+/** All changes if none is a deletion. */
+export const listSinceDeletion = (changes: readonly ZoneChange[]): readonly ZoneChange[] =>
+  changes.slice(changes.findLastIndex(isDeletion) + 1);
+
+const sumTexts = (changes: readonly ZoneChange[]) =>
+  sumDifferences(changes) as Pick<ZoneChange, "before" | "after">;
+
+/**
+ * The settings after these changes. A request sends all settings, also those that come from an edit of the files. So each
+ * field is taken from the last request that has changed it.
+ */
+export function sumSettings(changes: readonly ZoneChange[]): ZoneSettings {
+  const values = changes.flatMap((change) => {
+    const fields = isCreation(change) ? FIELDS : listChangedFields(change);
+    return fields.map((field) => [field, change.settings![field]] as const);
+  });
+  return withValues(changes.at(-1)!.settings!, values);
+}
+
+/** A stored change has only the changed fields in `before`, and the settings in `after`. */
+export function toStoredChange(change: ZoneChange): Change {
+  const { version, seenBy, settings } = change;
+  const before = change.before && pick(change.before, listChangedFields(change));
+  return { version, seenBy, before, after: settings };
+}
+
+export function decodeZonePast(text: string | null, readTexts: ReadTexts): ZoneChange[] {
+  return decodePast(text).map((stored) => {
+    const before = stored.before as FieldTexts | null;
+    const settings = stored.after as ZoneSettings | null;
+    const after = settings && pick(readTexts(settings), before ? Object.keys(before) : FIELDS);
+    return { ...stored, before, after, settings };
+  });
+}
+
+function listChangedFields({ before, after }: ZoneChange): readonly Field[] {
+  return after === null ? [] : FIELDS.filter((field) => before?.[field] !== after[field]);
+}
+
+const pick = (texts: FieldTexts, fields: readonly string[]): FieldTexts =>
+  Object.fromEntries(fields.map((field) => [field, texts[field as Field]]));

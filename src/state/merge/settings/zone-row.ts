@@ -92,10 +92,8 @@ export function recordSettingsEdit(
   { bases }: Exported,
   [shown, wanted]: readonly [ZoneSettings, ZoneSettings],
 ): Exported {
-  const [before, after] = [
-    decodeApiZoneSettings(shown, files),
-    decodeApiZoneSettings(wanted, files),
-  ];
+  const before = decodeApiZoneSettings(shown, files);
+  const after = decodeApiZoneSettings(wanted, files);
   const edited = FIELDS.filter(
     (field) => !sameValue(shown[field], wanted[field]) || !isAlike(files, before, after, field),
   );

@@ -27,7 +27,7 @@ export interface AtExport {
 /** By the key of the row. */
 export function findResourcesAtExport(
   reader: StoreReader,
-  { step: { exportedAt }, later, mergedAt, read }: Past,
+  { step: { exportedAt }, sinceExport, mergedAt, read }: Past,
   files: View,
 ): ReadonlyMap<string, AtExport> {
   const found = new Map<string, AtExport>();
@@ -35,19 +35,19 @@ export function findResourcesAtExport(
 
   const keys = reader.keysBetween(STEERING_SCOPE, "", exportedAt);
   // Without the history, the files stand in for the export as it was written, so all later changes stay.
-  if (later === null) {
+  if (sinceExport === null) {
     const resourceKeys = keys.filter((key) => !key.startsWith(COPY_PREFIX));
     return new Map(
       resourceKeys.map((key) => [key, { value: rowValueIn(files, resourceKeyFromText(key)) }]),
     );
   }
 
-  const sinceMerge = new Set(
-    reader.keysBetween(STEERING_SCOPE, "", Math.max(exportedAt, mergedAt)),
-  );
+  const since = Math.max(exportedAt, mergedAt);
+  const sinceMerge = new Set(reader.keysBetween(STEERING_SCOPE, "", since));
   // A row may also be gone because a merge has ended it. Only the list of files shows when that was.
   const isOfRequest = (key: string) => sinceMerge.has(key) && (mergedAt > 0 || read(key) === null);
-  for (const former of later.flatMap(({ resources = [] }) => resources)) {
+  // The export had what the first later change of a resource has replaced.
+  for (const former of sinceExport.flatMap(({ resources = [] }) => resources)) {
     for (const [key, { value, inFiles }] of listFormerRows(former, keys)) {
       if (!found.has(key)) found.set(key, isOfRequest(key) ? { value, inFiles } : { value });
     }
@@ -60,7 +60,8 @@ function listFormerRows(former: FormerResource, keys: readonly string[]): [strin
   const { value, inFiles = value } = former;
   if (former.kind !== "pools") return [[keyText(former), { value, inFiles }]];
 
-  const [served, written] = [readWrittenEndpoints(value), readWrittenEndpoints(inFiles)];
+  const served = readWrittenEndpoints(value);
+  const written = readWrittenEndpoints(inFiles);
   const prefix = keyText({ kind: "endpoints", parent: former.id, id: "" });
   const endpoints = keys
     .filter((key) => key.startsWith(prefix))

@@ -83,8 +83,9 @@ function* listEditedNames(
     if (checkedAgainst.get(page)?.deref() === steered) continue;
 
     let isUpToDate = true;
-    const isApart = hasOnlyNewNames(page) && !overlaps(packed, page);
-    for (const [id, { base, staged }] of isApart ? [] : entriesOf([page])) {
+    const isUnknownToFiles = hasOnlyNewNames(page) && !overlaps(packed, page);
+    const rowsToCheck = isUnknownToFiles ? [] : entriesOf([page]);
+    for (const [id, { base, staged }] of rowsToCheck) {
       if (!staged && base === canonicalText(writtenName(lookUp(packed, id) ?? []))) continue;
       isUpToDate = false;
       yield keyText({ kind: "names", parent, id });

@@ -4,12 +4,13 @@
 import {
   isChange,
   type Override,
+  type ResourceKey,
   resourceKeyFromText,
   resourceText,
 } from "../../../steering/resource/overlay/keys.ts";
 import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
-import { listUnseen, mergeItem } from "../changes.ts";
+import { type Item, listUnseen, mergeItem } from "../changes.ts";
 import { type FieldPath, isSame, isSameAt } from "../fields.ts";
 import { decodePast, type Past } from "../past.ts";
 import { type AtExport, isOmitted } from "./at-export.ts";
@@ -41,41 +42,33 @@ export interface MergedResource {
 const SHOWN_MAX = 200;
 
 export function mergeResource(
-  { files, past, atExport }: SteeringStep,
-  text: string,
+  step: SteeringStep,
+  rowKey: string,
   stored: Override | undefined,
   pastText: string | null,
   isOverridden = false,
 ): MergedResource {
-  const key = resourceKeyFromText(text);
+  const { files, past } = step;
+  const key = resourceKeyFromText(rowKey);
   const inFile = rowValueIn(files, key);
-  const exported = atExport.get(text);
-  const restored =
-    exported?.inFiles === undefined
-      ? undefined
-      : { before: exported.inFiles, after: exported.inFiles };
-  const change = stored ? describeRow(key, stored) : restored;
-  const item = {
-    past: decodePast(pastText),
-    row: change,
-    inFile,
-    atExport: change && isOmitted(files, text) ? { value: change.before } : exported,
-  };
+  const change = stored ? describeRow(key, stored) : describeDeletedRow(step, rowKey);
+  // An export lacks a suspended change, so it had the value before that.
+  const isSuspended = change !== undefined && isOmitted(files, rowKey);
+  const atExport = isSuspended ? { value: change.before } : step.atExport.get(rowKey);
+  const item: Item = { past: decodePast(pastText), row: change, inFile, atExport };
 
   // A change during the rollout of these files is newer than they are, and has brought its own value for them.
   const { revision = 0 } = files.state;
-  const { staged } = stored ?? {};
+  const staged = stored?.staged;
   const isStaged = staged?.revision === revision && !isOverridden;
-  const isWon = (path: FieldPath): boolean =>
+  const isWonInRollout = (path: FieldPath): boolean =>
     isStaged && (path.length === 0 || isSameAt(path, staged.value, stored!.value));
-  const outcome = mergeItem(past.step, item, {
-    isOverridden,
-    isWon,
-    isAddedWhole: key.kind === "names",
-  });
-  const value = isStaged ? staged.value : outcome.value;
+
+  const isAddedWhole = key.kind === "names";
+  const outcome = mergeItem(past.step, item, { isOverridden, isWonInRollout, isAddedWhole });
   const { wanted } = outcome;
-  const conflicts = outcome.conflicts.filter((path) => !isWon(path));
+  const value = isStaged ? staged.value : outcome.value;
+  const lost = outcome.conflicts.filter((path) => !isWonInRollout(path));
 
   // The note of a client belongs to the value that it has set.
   const note = value !== null && isSame(value, stored?.value) ? stored?.note : undefined;
@@ -85,21 +78,27 @@ export function mergeResource(
     ...(note !== undefined && { note }),
     ...(staged && staged.revision > revision && { staged }),
   };
+  const isRowNeeded = isChange(row) || row.note !== undefined || row.staged !== undefined;
   const nextText = past.encode(outcome.changes);
+  const hasUnseen = stored !== undefined || listUnseen(past.step.to, item.past).length > 0;
   return {
     value,
-    row: isChange(row) || row.note !== undefined || row.staged ? row : undefined,
+    row: isRowNeeded ? row : undefined,
     ...(nextText !== pastText && { pastText: nextText }),
-    ...(conflicts.length > 0 && { conflict: describeConflict(text, wanted, value, conflicts) }),
-    isOfApi:
-      conflicts.length === 0 &&
-      (stored !== undefined || listUnseen(past.step.to, item.past).length > 0),
+    ...(lost.length > 0 && { conflict: describeConflict(key, wanted, value, lost) }),
+    isOfApi: hasUnseen && lost.length === 0,
     isMixed: !isSame(value, inFile) && !isSame(value, wanted),
   };
 }
 
+/** A request that has deleted the row after an export has gone back to the value of the files in force. */
+function describeDeletedRow({ atExport }: SteeringStep, rowKey: string): Item["row"] {
+  const inFiles = atExport.get(rowKey)?.inFiles;
+  return inFiles === undefined ? undefined : { before: inFiles, after: inFiles };
+}
+
 function describeConflict(
-  key: string,
+  key: ResourceKey,
   wanted: unknown,
   value: unknown,
   conflicts: readonly FieldPath[],
@@ -112,6 +111,6 @@ function describeConflict(
     .sort()
     .join(", ");
   const whole = `is ${value === null ? "removed" : "replaced"} by the files`;
-  const subject = resourceText(resourceKeyFromText(key));
-  return `${subject}, ${change}, ${fields === "" ? whole : `gets ${fields} from the files`}`;
+  const result = fields === "" ? whole : `gets ${fields} from the files`;
+  return `${resourceText(key)}, ${change}, ${result}`;
 }

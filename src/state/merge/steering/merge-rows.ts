@@ -1,23 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Merges all steering rows with the next files. merge-resource.ts merges each one, and this file adds the rules by which
- * endpoints depend on their pool.
+ * Merges the steering rows with the next files, and returns the new rows with the writes that store them. merge-resource.ts
+ * merges each row that the files may concern, and pools.ts then fits the endpoints to their pools. merge.ts checks the result.
  */
 
 import {
-  keyText,
   type Override,
   type Overrides,
   resourceKeyFromText,
-  toWholeResourceKey,
 } from "../../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../../steering/resource/overlay/row-map.ts";
-import {
-  computeOverrideBase,
-  findValueInView,
-  readWrittenEndpoints,
-  type View,
-} from "../../../steering/resource/overlay/view.ts";
+import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { COPY_PREFIX, readOverrides, STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Put } from "../../store/transaction.ts";
@@ -35,6 +28,7 @@ import {
 import { findResourcesAtExport } from "./at-export.ts";
 import { listEditedRows } from "./edited-rows.ts";
 import { type MergedResource, mergeResource, type SteeringStep } from "./merge-resource.ts";
+import { fitEndpointsToPools } from "./pools.ts";
 import { rowValueIn } from "./values.ts";
 
 export interface MergedRows {
@@ -42,9 +36,9 @@ export interface MergedRows {
   readonly rows: RowMap<Override>;
   /** The rows to write to the store; null deletes one. */
   readonly updates: ReadonlyMap<string, Override | null>;
-  /** They must be in the same transaction. */
+  /** The writes of the past, which must be in one transaction with `updates`. */
   readonly pastWrites: readonly Put[];
-  /** The writes that wait for the first change of steering. Until then the store records no files. */
+  /** The writes that record the files, if the store has no steering yet. They are made with its first change. */
   readonly firstWrites: readonly Put[];
   /** The keys of the rows whose fields come from the API and from the files, and have not been checked together. */
   readonly mixed: ReadonlySet<string>;
@@ -59,168 +53,35 @@ export interface StoredOverrides extends Overrides {
   readonly known?: StoredFiles | undefined;
 }
 
-/** Whether any files can get other steering from the store. */
-export const hasChanges = ({ rows, known }: StoredOverrides): boolean =>
-  rows.size > 0 || known !== undefined;
-
-export function readSteeringFiles(reader: StoreReader): StoredFiles | undefined {
-  return hasPast(reader, STEERING_PAST_SCOPE)
-    ? readKnownFiles(reader, STEERING_PAST_SCOPE)
-    : undefined;
-}
-
-export const readStoredOverrides = (reader: StoreReader): StoredOverrides =>
-  reader.consistently(() => ({ ...readOverrides(reader), known: readSteeringFiles(reader) }));
-
 export interface StoredStep extends SteeringStep {
   /** The keys that must be merged even if they have no row. */
-  readonly keys: readonly string[];
+  readonly keysWithoutRow: readonly string[];
 }
-
-/** Without a reader, or if it fails, rows are merged by their bases alone, and nothing is recorded. */
-export function readSteeringStep(
-  files: View,
-  { known }: StoredOverrides,
-  reader: StoreReader | null,
-): StoredStep {
-  const withoutStore = { files, past: NO_PAST, atExport: new Map(), keys: [] };
-  if (reader === null) return withoutStore;
-
-  try {
-    const past = readConfigPast(reader, STEERING_PAST_SCOPE, files.state, known);
-    const atExport = findResourcesAtExport(reader, past, files);
-    // A request that has deleted a row has taken back the unseen changes in its past.
-    const hasNewFile = past.step.known !== undefined && past.mergedAt > 0;
-    const deleted = hasNewFile ? reader.deletedAfter(STEERING_SCOPE, "", past.mergedAt) : [];
-    const keys = [...deleted.filter((key) => !key.startsWith(COPY_PREFIX)), ...atExport.keys()];
-    return { files, past, atExport, keys };
-  } catch {
-    return { ...withoutStore, past: UNREADABLE_PAST };
-  }
-}
-
-/**
- * A request that goes back to the value of the files deletes its row. A later merge would know only the next files, so that
- * return is put into the past now. Returns `merged.pastWrites` with these writes. `edited` are the rows of the request.
- */
-export function recordReturns(
-  merged: MergedRows & Pick<SteeringStep, "files">,
-  overrides: StoredOverrides,
-  reader: StoreReader | null,
-  edited: ReadonlyMap<string, Override | null>,
-): readonly Put[] {
-  const { files, updates, pastWrites } = merged;
-  const hasRow = (text: string) =>
-    updates.has(text) ? updates.get(text) : overrides.rows.get(text);
-  const deleted = [...edited.keys()].filter((text) => edited.get(text) === null && hasRow(text));
-  if (deleted.length === 0) return pastWrites;
-
-  // The merge with `files` may be stored by the same transaction, so the request starts from its result.
-  const { past } = readSteeringStep(files, overrides, reader);
-  const { to, mark } = past.step;
-  const step = { from: to, to, mark, isEdit: true };
-  const afterMerge = { files, past: { ...past, step }, atExport: new Map() };
-  const writes = new Map(pastWrites.map((put) => [put.key, put]));
-
-  for (const text of deleted) {
-    const pending = writes.get(PAST_KEYS + text)?.value;
-    const before = pending === undefined ? past.read(text) : pending && decoder.decode(pending);
-    if (before === null) continue;
-
-    const key = resourceKeyFromText(text);
-    const value = rowValueIn(files, key);
-    const row = { value, base: computeOverrideBase(files, key, value) };
-    const { pastText } = mergeResource(afterMerge, text, row, before);
-    if (pastText !== undefined)
-      writes.set(PAST_KEYS + text, putPast(STEERING_PAST_SCOPE, text, pastText));
-  }
-  return [...writes.values()];
-}
-
-const decoder = new TextDecoder();
 
 /** The files win for the keys in `overridden`. */
 export function mergeRows(
   step: StoredStep,
-  stored: Overrides["rows"],
-  overridden: ReadonlySet<string> = new Set(),
+  storedRows: Overrides["rows"],
+  overridden: ReadonlySet<string>,
 ): MergedRows {
   const { files, past } = step;
-  const rows = RowMap.from(stored);
+  const { isEdit, exportedAt } = past.step;
+  const stored = RowMap.from(storedRows);
   const merged = new Map<string, MergedResource>();
-  const merge = (key: string, pastText: string | null, isOverridden = overridden.has(key)) =>
-    merged.set(key, mergeResource(step, key, rows.get(key), pastText, isOverridden));
+  const merge = (key: string, pastText: string | null): void => {
+    merged.set(key, mergeResource(step, key, stored.get(key), pastText, overridden.has(key)));
+  };
 
   for (const { key, text } of past.scan()) merge(key, text);
-  // A new export gives every change its date. Otherwise a row without a past matters only if its base has changed.
-  const others = past.step.exportedAt === undefined ? listEditedRows(files, rows) : rows.keys();
-  for (const keys of [others, step.keys, overridden]) {
+  // A new export concerns every row, since it dates the changes. Other files concern those whose base they have edited.
+  const concerned = exportedAt === undefined ? listEditedRows(files, stored) : stored.keys();
+  for (const keys of [concerned, step.keysWithoutRow, overridden]) {
     // The scan above is empty for an edit. Otherwise it has found all keys that have a past.
-    for (const key of keys)
-      if (!merged.has(key)) merge(key, past.step.isEdit ? past.read(key) : null);
+    for (const key of keys) if (!merged.has(key)) merge(key, isEdit ? past.read(key) : null);
   }
 
-  const endpointKeys = [...merged.keys()].filter((key) => /^(endpoints|pools) /.test(key));
-  const pools = new Set(endpointKeys.map((key) => toWholeResourceKey(resourceKeyFromText(key)).id));
-  for (const pool of pools)
-    fitEndpoints(files, rows, merged, pool, (key) => merge(key, past.read(key), true));
-
-  return collectRows(step, rows, merged);
-}
-
-/**
- * An endpoint needs its pool. If the files have removed that, its endpoints go too. If the API has deleted it, the
- * deletions of the pool and its endpoints hold or fall together.
- */
-function fitEndpoints(
-  files: View,
-  rows: RowMap<Override>,
-  merged: Map<string, MergedResource>,
-  id: string,
-  override: (key: string) => void,
-): void {
-  const pool = { kind: "pools", parent: "", id } as const;
-  const poolKey = keyText(pool);
-  const prefix = keyText({ kind: "endpoints", parent: id, id: "" });
-  const inFiles = (key: string): unknown => rowValueIn(files, resourceKeyFromText(key));
-  const readServed = (key: string): unknown => {
-    const found = merged.get(key) ?? rows.get(key);
-    return found === undefined ? inFiles(key) : found.value;
-  };
-  const isDeletionLost =
-    merged.get(poolKey)?.conflict !== undefined && rows.get(poolKey)?.value === null;
-  if (readServed(poolKey) !== null && !isDeletionLost) return;
-
-  const endpoints = new Set([
-    ...readWrittenEndpoints(findValueInView(files, pool))
-      .keys()
-      .map((endpoint) => prefix + endpoint),
-    ...Array.from(rows.others.entriesBelow(prefix), ([key]) => key),
-    ...merged.keys().filter((key) => key.startsWith(prefix)),
-  ]);
-  const living = [...endpoints].filter((key) => readServed(key) !== null);
-  if (inFiles(poolKey) === null) {
-    for (const key of living) override(key);
-    return;
-  }
-  if (living.length === 0 && !isDeletionLost) return;
-
-  // The API has deleted the pool, but the files have changed it, or one of its endpoints is to be served. So all of it
-  // returns, and only the pool's conflict is reported.
-  const silence = (key: string): void => {
-    const { conflict: _, ...rest } = merged.get(key)!;
-    merged.set(key, rest);
-  };
-  // It is no conflict if the API itself has set all living endpoints after the deletion.
-  const isOfFiles = (key: string): boolean =>
-    isSame(readServed(key), inFiles(key)) && !merged.get(key)?.isOfApi;
-  const isEdited = isDeletionLost || living.some(isOfFiles);
-  for (const key of endpoints) {
-    if (readServed(key) === null) override(key);
-    if (merged.has(key) && (rows.get(key)?.value ?? null) === null) silence(key);
-  }
-  override(poolKey);
-  if (!isEdited) silence(poolKey);
+  fitEndpointsToPools({ step, stored, merged });
+  return collectRows(step, stored, merged);
 }
 
 function collectRows(
@@ -240,26 +101,92 @@ function collectRows(
   }
 
   const rows = stored.with(updates.entries().map(([key, row]) => [key, row ?? undefined]));
-  if (past.isBehind)
-    return {
-      rows,
-      mixed,
-      updates: new Map(),
-      pastWrites: [],
-      firstWrites: [],
-      conflicts: new Map(),
-      early: [...conflicts.keys()],
-    };
+  const result = { rows, mixed, updates, conflicts, pastWrites, firstWrites: [], early: [] };
+  // The store is ahead of these files. So nothing is written, and a row in conflict only waits for its revision.
+  if (past.isBehind) {
+    const early = [...conflicts.keys()];
+    return { ...result, updates: new Map(), conflicts: new Map(), pastWrites: [], early };
+  }
 
-  const isUnused = past.isEmpty && stored.size + merged.size === 0;
-  if (!isUnused) pastWrites.push(...past.fileWrites);
-  return {
-    rows,
-    updates,
-    pastWrites,
-    firstWrites: isUnused ? past.fileWrites : [],
-    mixed,
-    conflicts,
-    early: [],
+  const hasNoSteering = past.isEmpty && stored.size + merged.size === 0;
+  if (hasNoSteering) return { ...result, firstWrites: past.fileWrites };
+  pastWrites.push(...past.fileWrites);
+  return result;
+}
+
+/** Whether any files can get other steering from the store. */
+export const hasChanges = ({ rows, known }: StoredOverrides): boolean =>
+  rows.size > 0 || known !== undefined;
+
+export function readSteeringFiles(reader: StoreReader): StoredFiles | undefined {
+  if (!hasPast(reader, STEERING_PAST_SCOPE)) return undefined;
+  return readKnownFiles(reader, STEERING_PAST_SCOPE);
+}
+
+export const readStoredOverrides = (reader: StoreReader): StoredOverrides =>
+  reader.consistently(() => ({ ...readOverrides(reader), known: readSteeringFiles(reader) }));
+
+/** Without a reader, or if it fails, rows are merged by their bases alone, and nothing is recorded. */
+export function readSteeringStep(
+  files: View,
+  { known }: StoredOverrides,
+  reader: StoreReader | null,
+): StoredStep {
+  const withoutStore = { files, past: NO_PAST, atExport: new Map(), keysWithoutRow: [] };
+  if (reader === null) return withoutStore;
+
+  try {
+    const past = readConfigPast(reader, STEERING_PAST_SCOPE, files.state, known);
+    const atExport = findResourcesAtExport(reader, past, files);
+    // A request that has deleted a row has taken back the unseen changes in its past.
+    const hasNewFile = past.step.known !== undefined && past.mergedAt > 0;
+    const deleted = hasNewFile ? reader.deletedAfter(STEERING_SCOPE, "", past.mergedAt) : [];
+    const deletedRows = deleted.filter((key) => !key.startsWith(COPY_PREFIX));
+    return { files, past, atExport, keysWithoutRow: [...deletedRows, ...atExport.keys()] };
+  } catch {
+    return { ...withoutStore, past: UNREADABLE_PAST };
+  }
+}
+
+const decoder = new TextDecoder();
+
+/**
+ * Returns `merged.pastWrites`, with those for a request (`edited`) that goes back to the files' value and so deletes a row.
+ * Example: the past has 1 to 2, and the request sets 1. The past gets 2 to 1 now, since a later merge knows only the next files.
+ */
+export function recordReturns(
+  merged: MergedRows & Pick<SteeringStep, "files">,
+  overrides: StoredOverrides,
+  reader: StoreReader | null,
+  edited: ReadonlyMap<string, Override | null>,
+): readonly Put[] {
+  const { files, updates, pastWrites } = merged;
+  const findRow = (key: string) => (updates.has(key) ? updates.get(key) : overrides.rows.get(key));
+  const deleted = [...edited.keys()].filter((key) => edited.get(key) === null && findRow(key));
+  if (deleted.length === 0) return pastWrites;
+
+  // The merge with `files` may be stored by the same transaction. So the request starts from its position and its writes.
+  const { past } = readSteeringStep(files, overrides, reader);
+  const { to, mark } = past.step;
+  const sameFiles = { from: to, to, mark, isEdit: true };
+  const afterMerge = { files, past: { ...past, step: sameFiles }, atExport: new Map() };
+  const writes = new Map(pastWrites.map((put) => [put.key, put]));
+  const readPastText = (rowKey: string): string | null => {
+    const pending = writes.get(PAST_KEYS + rowKey);
+    if (pending === undefined) return past.read(rowKey);
+    return pending.value === null ? null : decoder.decode(pending.value);
   };
+
+  for (const rowKey of deleted) {
+    const oldText = readPastText(rowKey);
+    if (oldText === null) continue;
+
+    const key = resourceKeyFromText(rowKey);
+    const value = rowValueIn(files, key);
+    const rowLikeFiles = { value, base: computeOverrideBase(files, key, value) };
+    const { pastText } = mergeResource(afterMerge, rowKey, rowLikeFiles, oldText);
+    if (pastText !== undefined)
+      writes.set(PAST_KEYS + rowKey, putPast(STEERING_PAST_SCOPE, rowKey, pastText));
+  }
+  return [...writes.values()];
 }

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines the steering resources of the configuration files with the overrides, the store's rows
- * of changes by API. The result is valid even after an edit of the files that does not fit the
- * overrides. Such an edit is not refused, because a starting server has nothing to fall back on.
+ * Combines the steering of the files with the rows of the store, the overrides. The result must be valid even if an edit of
+ * the files does not fit them. Such an edit is not refused, because a starting server has nothing to fall back on.
  *
- *   1. A resource that the files remove or change, although an override needs it as it was, is
- *      *held*: its copy from the store is served.
- *   2. If that does not help, overrides are *suspended*: they stay in the store and do not count.
+ *   1. If the files remove or change a resource that a row needs as it was, its copy from the store is served: it is *held*.
+ *      Example: the API has added a policy, and the files remove its pool. The pool stays.
+ *   2. If that does not help, rows are *suspended*: they stay in the store and do not count.
  *
- * Both end by themselves when files and overrides fit again.
+ * Both end by themselves when files and rows fit again.
  *
  * Invariant
  *   always-valid  The result has no errors, and depends neither on earlier states nor on the order of rows.
@@ -69,10 +68,7 @@ export interface Merged extends Combined, MergedRows {
   readonly held: ReadonlyMap<string, unknown>;
 }
 
-/**
- * At most this many copies are tried in place of resources that the files have changed. Each try
- * checks the whole state.
- */
+/** The most copies that are tried in place of resources that the files have changed. Each try checks the whole state. */
 const TRIES_MAX = 16;
 
 /** `reader` has the past of the rows. Without it they are taken to be for these files, or for an edit of them. */
@@ -97,78 +93,69 @@ export function planMergeWrites(
   return [...writes, ...merged.pastWrites, ...(writes.length > 0 ? merged.firstWrites : [])];
 }
 
-/** The files win for the keys in `unfit`: rows whose fields an earlier pass has found invalid beside those of the files. */
+/** The files win for the keys in `overridden`. */
 function mergeAndCheck(
   step: StoredStep,
   overrides: Overrides,
   context: CombineContext,
-  unfit: ReadonlySet<string>,
+  overridden: ReadonlySet<string>,
 ): Merged {
   const { files } = step;
   const { copies } = overrides;
-  const settled = mergeRows(step, overrides.rows, unfit);
-  let { rows } = settled;
+  const merged = mergeRows(step, overrides.rows, overridden);
+  let { rows } = merged;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
-  // Validates the files with the present rows and held copies, and with the copies `alsoHeld` on
-  // trial.
-  const tryCombining = (alsoHeld: readonly string[] = []): Combined => {
-    const allHeld = new Map([
-      ...held,
-      ...alsoHeld.map((rowKey) => [rowKey, copies.get(rowKey)] as const),
-    ]);
-    return combineView(files, withOverrides(files, rows, allHeld), context);
+  const combineWith = (heldCopies: Merged["held"]): Combined =>
+    combineView(files, withOverrides(files, rows, heldCopies), context);
+
+  // Chooses all needed resources that the files have removed, or else one that they have changed.
+  let triesLeft = TRIES_MAX;
+  const chooseCopies = (combined: Combined): string[] => {
+    const { missing, changed } = findUsefulCopies(combined, rows, held, copies);
+    if (missing.length > 0) return missing;
+
+    for (const rowKey of changed.slice(0, triesLeft)) {
+      triesLeft -= 1;
+      const trial = combineWith(new Map(held).set(rowKey, copies.get(rowKey)));
+      if (trial.errors.length < combined.errors.length) return [rowKey];
+    }
+    return [];
   };
 
   // Each pass holds further copies or suspends further rows, until no error is left.
-  let triesLeft = TRIES_MAX;
   for (;;) {
-    const combined = tryCombining();
-    const { errors, view } = combined;
-    if (errors.length === 0 || rows.size + held.size === 0) {
-      return { ...settled, ...combined, files, rows, suspended, held };
-    }
+    const combined = combineWith(new Map(held));
+    const isDone = combined.errors.length === 0 || rows.size + held.size === 0;
+    if (isDone) return { ...merged, ...combined, files, rows, suspended, held };
 
-    // Fields that are valid on each side, but not together, are a conflict too. If a mixed row
-    // causes an error, the merge starts again with that row as unfit.
-    const blamed = blameRows(combined, rows);
-    const invalid = [...settled.mixed].filter((rowKey) => blamed.has(rowKey));
-    if (invalid.length > 0) {
-      const allUnfit = new Set([...unfit, ...invalid]);
-      return mergeAndCheck(step, overrides, context, allUnfit);
-    }
+    // Fields that are valid on each side, but not together, are a conflict too. The merge starts again, and the files win it.
+    const errorByRow = findRowsAtFault(combined, rows);
+    const invalid = [...merged.mixed].filter((rowKey) => errorByRow.has(rowKey));
+    if (invalid.length > 0)
+      return mergeAndCheck(step, overrides, context, new Set([...overridden, ...invalid]));
 
-    // Hold all needed resources that the files have removed, or else one that they have changed.
-    const faulty = errors.flatMap(({ path }) => resourceKeyFromPath(path) ?? []);
-    const { missing, changed } = findUsefulCopies(faulty, view, rows, held, copies);
-    // Each call of `helps` uses up one try.
-    const helps = (rowKey: string): boolean =>
-      triesLeft-- > 0 && tryCombining([rowKey]).errors.length < errors.length;
-    const toHold = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
+    const toHold = chooseCopies(combined);
     for (const rowKey of toHold) held.set(rowKey, copies.get(rowKey));
     if (toHold.length > 0) continue;
 
-    for (const [rowKey, reason] of blamed)
+    for (const [rowKey, reason] of errorByRow)
       suspended.set(rowKey, { row: rows.get(rowKey)!, reason });
-    rows = rows.with(blamed.keys().map((rowKey) => [rowKey, undefined]));
+    rows = rows.with(errorByRow.keys().map((rowKey) => [rowKey, undefined]));
     // The rows that are left may need other copies, or none.
     held.clear();
   }
 }
 
-/**
- * Lists the keys of the copies that may repair faulty overrides: those that `view` lacks
- * (`missing`), and those that differ from it (`changed`).
- */
+/** Lists the keys of the copies that may repair the errors: those that `view` lacks, and those that differ from it. */
 function findUsefulCopies(
-  faulty: readonly ResourceKey[],
-  view: View,
+  { errors, view }: Combined,
   rows: Merged["rows"],
   held: Merged["held"],
   copies: Overrides["copies"],
 ) {
-  // Only a resource that comes from the store can be repaired by a copy. The dependencies come in
-  // levels, the nearest first.
+  const faulty = errors.map(({ path }) => resourceKeyFromPath(path)).filter((key) => key !== null);
+  // Only a resource that comes from the store can be repaired by a copy. The dependencies come in levels, the nearest first.
   const fromStore = faulty.filter(
     (key) => rows.has(keyText(key)) || held.has(keyText(toWholeResourceKey(key))),
   );
@@ -178,60 +165,48 @@ function findUsefulCopies(
 
   const readInView = (rowKey: string): string =>
     canonicalText(findValueInView(view, resourceKeyFromText(rowKey)));
-  return {
-    missing: candidates.filter((rowKey) => readInView(rowKey) === ""),
-    changed: candidates.filter(
-      (rowKey) => readInView(rowKey) !== canonicalText(copies.get(rowKey)),
-    ),
-  };
+  const isMissing = (rowKey: string) => readInView(rowKey) === "";
+  const isChanged = (rowKey: string) => readInView(rowKey) !== canonicalText(copies.get(rowKey));
+  return { missing: candidates.filter(isMissing), changed: candidates.filter(isChanged) };
 }
 
 /**
- * Finds the rows that are nearest to each error, and maps their keys to the text of that error.
- * Example: for an error in a steered name, it takes the name's own row, or else the row of its
- * policy, or else the rows of that policy's pools. If no error leads to any row, all rows are
- * blamed.
+ * Maps the keys of the rows that are nearest to each error to its text. Example: for an error in a steered name, it takes the
+ * name's own row, or else the row of its policy, or else those of that policy's pools. If no error leads to a row, it takes all.
  */
-function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
-  // `rows.others` has all rows but those of steered names. The rows of endpoints are grouped with
-  // their pool.
+function findRowsAtFault({ errors, view }: Combined, rows: Merged["rows"]): Map<string, string> {
+  // `rows.others` has all rows but those of steered names. The rows of endpoints are grouped with their pool.
   const rowKeysByResource = Map.groupBy(rows.others.keys(), (rowKey) =>
     keyText(toWholeResourceKey(resourceKeyFromText(rowKey))),
   );
   const findRows = (key: ResourceKey): readonly string[] =>
     rowKeysByResource.get(keyText(key)) ?? (rows.has(keyText(key)) ? [keyText(key)] : []);
 
-  const blamed = new Map<string, string>();
+  const errorByRow = new Map<string, string>();
   for (const { path, detail } of errors) {
     const key = resourceKeyFromPath(path);
     const levels = key === null ? [] : [[key], ...listResourceDependencies(view, [key])];
     const nearest = levels.map((level) => level.flatMap(findRows)).find(({ length }) => length > 0);
     for (const rowKey of nearest ?? []) {
-      // Of several errors, the alphabetically first is kept, so that the result does not depend on
-      // their order (always-valid). "\uffff" sorts after any text.
-      if (detail < (blamed.get(rowKey) ?? "\uffff")) blamed.set(rowKey, detail);
+      // The first error in the alphabet is kept, so their order does not matter. "\uffff" sorts after any text.
+      if (detail < (errorByRow.get(rowKey) ?? "\uffff")) errorByRow.set(rowKey, detail);
     }
   }
-  if (blamed.size > 0) return blamed;
+  if (errorByRow.size > 0) return errorByRow;
 
   const [first] = errors.map(({ detail }) => detail).sort();
   return new Map([...rows.keys()].map((rowKey) => [rowKey, first!]));
 }
 
-/**
- * Returns the copies that the store should keep: one of each resource of the files that a row
- * needs, directly or through others.
- */
-export function listWantedCopies({
-  files,
-  view,
-  rows,
-  held,
-}: Pick<Merged, "files" | "view" | "rows" | "held">): Overrides["copies"] {
+/** Returns the copies that the store should keep: one of each resource of the files that a row needs, even indirectly. */
+export function listWantedCopies(
+  merged: Pick<Merged, "files" | "view" | "rows" | "held">,
+): Overrides["copies"] {
+  const { files, view, rows, held } = merged;
   // The cached search knows no held copies, so it serves only if there are none.
   const search =
     held.size === 0
-      ? findReferenceSearch(files.sections)(files.state.policies)
+      ? cachedReferenceSearch(files.sections)(files.state.policies)
       : createReferenceSearch(files.sections, files.state.policies, held);
   const direct = search(rows);
 
@@ -241,26 +216,20 @@ export function listWantedCopies({
     if (!isFromFiles) continue;
 
     const value = findValueInView(view, key);
-    // A policy may leave out `map` if the files have only one. Its copy must name the map, since
-    // the files may remove that map too.
+    // A policy may leave out the files' only map. Its copy must name it, since the files may remove that map too.
     const map = key.kind === "policies" && findResource(files.state.policies, key.id)?.map;
     copies.set(keyText(key), map && isMapping(value) ? { map, ...value } : value);
   }
   return copies;
 }
 
-/**
- * Caches the search for each pair of sections and policies. `remembered` caches a function by its
- * argument.
- */
-const findReferenceSearch = remembered((sections: Sections) =>
+const cachedReferenceSearch = remembered((sections: Sections) =>
   remembered((policies: readonly Policy[]) => createReferenceSearch(sections, policies, new Map())),
 );
 
 /**
- * Creates a function that lists the resources of the files, and the held ones, that rows refer to.
- * Any other resource is a row itself, so its references are found there. Pages of rows that were
- * already searched are not read again.
+ * Creates a function that lists the resources of the files, and the held ones, that rows refer to. Any other resource is a
+ * row itself, so its references are found there. Each page of rows is searched only once.
  */
 function createReferenceSearch(
   sections: Sections,
@@ -272,8 +241,7 @@ function createReferenceSearch(
   const listReferences = (key: ResourceKey, { value }: Override): string[] =>
     listResourceReferences({ state: { policies } }, key, value).filter(isFromFiles).map(keyText);
 
-  // Rows are kept in pages: steered names by zone in `names`, and all other kinds in `others`. The
-  // result for each page is cached.
+  // Rows are kept in pages: steered names by zone in `names`, and all other kinds in `others`.
   const searchRow = remembered(([text, row]: Entry<Override>) =>
     listReferences(resourceKeyFromText(text), row),
   );
@@ -287,11 +255,10 @@ function createReferenceSearch(
     ...new Set(zones.flatMap(([, pages]) => pages.flatMap((page) => searchNames(page)))),
   ]);
 
-  return ({ others, names }) =>
-    Array.from(
-      new Set([...searchOthers(others.list), ...searchZones(names.list)]),
-      resourceKeyFromText,
-    );
+  return ({ others, names }) => {
+    const keys = new Set([...searchOthers(others.list), ...searchZones(names.list)]);
+    return Array.from(keys, resourceKeyFromText);
+  };
 }
 
 /** One message for each change by API that the files override. */
@@ -299,13 +266,8 @@ export const listOverridden = (merged: Merged | null | undefined): string[] =>
   [...(merged?.conflicts.values() ?? [])].sort();
 
 /** Returns one message for each way in which files and overrides do not fit. */
-export function describeSteeringConflicts({
-  files,
-  view,
-  held,
-  suspended,
-}: Merged): readonly string[] {
-  const heldKeys = [...held.keys()].map(resourceKeyFromText);
+export function describeSteeringConflicts(merged: Merged): readonly string[] {
+  const { files, view, held, suspended } = merged;
   // Files without `maps` imply the built-in map. When the operator adds a first map, the built-in
   // one disappears and may be held. That is not reported, since the operator has removed nothing.
   const wasImplied = (key: ResourceKey): boolean =>
@@ -314,26 +276,25 @@ export function describeSteeringConflicts({
     findValueInView(files, key) === null &&
     canonicalText(held.get(keyText(key))) === canonicalText(BUILTIN_MAP.value);
 
-  const heldLines = heldKeys
-    .filter((key) => !wasImplied(key))
-    .map((key) => {
-      const change = findValueInView(files, key) === null ? "remove" : "change";
-      return `${resourceText(key)} stays as it was: the files ${change} it, but a change by API needs it`;
-    });
-  // The deletion of a pool speaks for those of its endpoints.
-  const isOfDeletedPool = (key: ResourceKey): boolean =>
-    key.kind === "endpoints" && suspended.get(keyText(toWholeResourceKey(key)))?.row.value === null;
-  const suspendedLines = [...suspended]
-    .filter(([text]) => !isOfDeletedPool(resourceKeyFromText(text)))
-    .map(
-      ([text, { reason }]) =>
-        `the change of ${resourceText(resourceKeyFromText(text))} by API is not served: ${reason}`,
+  const lines: string[] = [];
+  for (const key of held.keys().map(resourceKeyFromText)) {
+    if (wasImplied(key)) continue;
+    const change = findValueInView(files, key) === null ? "remove" : "change";
+    const reason = `the files ${change} it, but a change by API needs it`;
+    lines.push(`${resourceText(key)} stays as it was: ${reason}`);
+  }
+  for (const [rowKey, { reason }] of suspended) {
+    const key = resourceKeyFromText(rowKey);
+    // The message about the deletion of a pool covers its endpoints.
+    const pool = key.kind === "endpoints" ? suspended.get(keyText(toWholeResourceKey(key))) : null;
+    if (pool?.row.value === null) continue;
+    lines.push(`the change of ${resourceText(key)} by API is not served: ${reason}`);
+  }
+  for (const [id, pool] of view.sections.pools) {
+    if (!lacksLoad(view, pool)) continue;
+    lines.push(
+      `pool ${id} is served without load data, because the files no longer define its load`,
     );
-  const loadLines = [...view.sections.pools]
-    .filter(([, pool]) => lacksLoad(view, pool))
-    .map(
-      ([id]) =>
-        `pool ${id} is served without load data, because the files no longer define its load`,
-    );
-  return [...heldLines, ...suspendedLines, ...loadLines].sort();
+  }
+  return lines.sort();
 }
