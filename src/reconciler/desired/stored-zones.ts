@@ -122,6 +122,9 @@ const STEP_PARTS = [...SHARED_PARTS, "fileDigest", "revision"] as const;
 
 const NO_FILES = { zones: [] } as unknown as DesiredState;
 
+/** A row with both has a zone that was created again. */
+const isDeletedForGood = ({ isDeleted, settings }: StoredZone) => isDeleted && settings === null;
+
 export function createStoredZones(options: StoredZonesOptions): StoredZones {
   const cache: LiveCache = {
     ...options,
@@ -151,7 +154,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     rowOf,
     unsettled: cache.unsettled,
     listMergeWrites: (mayAdopt) => listMergeWrites(cache, mayAdopt),
-    listDeleted: () => [...cache.rows.keys().filter((apex) => rowOf(apex)!.isDeleted)],
+    listDeleted: () => [...cache.rows.keys().filter((apex) => isDeletedForGood(rowOf(apex)!))],
     isUsed: () => cache.rows.size > 0 || !cache.step.past.isEmpty,
     preview: (next) => previewZones(cache, next),
     stage(files) {

@@ -113,7 +113,7 @@ function examinePolicies({ state, regions }: Omit<FailoverInput, "placeOf">): Ex
   // The ids of the policies that only other policies use, and no steered name.
   const inner = findInnerPolicies(state);
   const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
-  const common = [pops, usedPops.size, [...regions], [...inner]];
+  const common = [pops, [...usedPops].sort(), [...regions], [...inner]];
   const last = sameValue(lastExamined?.common, common) ? lastExamined : null;
   const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
 

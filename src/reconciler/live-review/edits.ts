@@ -263,7 +263,7 @@ class EditReviewer {
     this.#aliases.reportBrokenTargets();
     this.#finishSteering();
     // The files of zones that the API has deleted are not watched, so any reload may follow an edit of them.
-    this.note(this.#storedZones.listDeleted().map(deletedZoneText));
+    if (!this.#hasRevision()) this.note(this.#storedZones.listDeleted().map(deletedZoneText));
 
     const lines = this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone));
     const { omittedCount } = this.report;
@@ -321,10 +321,8 @@ class EditReviewer {
 
     const placeOf =
       (this.#loaded as Partial<Loaded>).placeOf ?? placeNowhere(this.#host.data.configFile);
-    this.report.addNewWarnings(
-      listSteeringFindings(this.#formerSteering, placeOf),
-      listSteeringFindings(snapshotSteering(this.#loop().core), placeOf),
-    );
+    const sides = [this.#formerSteering, snapshotSteering(this.#loop().core)] as const;
+    this.report.addNewWarnings(...listSteeringFindings(sides, placeOf));
   }
 
   /** Releases the snapshot after the pending reviews, which still read it. */

@@ -27,9 +27,14 @@ export function snapshotSteering({ desired, maps }: CoreView): Steering {
   return { state: desired, maps: new Map(mapEntries) };
 }
 
-export function listSteeringFindings({ state, maps }: Steering, placeOf: PlaceOf): Fault[] {
-  // A map that has never been compiled has no regions.
-  const compiled = new Map([...maps].filter(([, { regions }]) => regions.length > 0));
-  const advice = state.policies.length > POLICIES_MAX ? [] : listAdvice(state, compiled, placeOf);
-  return [...[...maps.values()].flatMap(({ faults }) => faults), ...advice];
+/** Returns the findings before and after. Both have advice or neither, since old advice would otherwise look new. */
+export function listSteeringFindings(sides: readonly [Steering, Steering], placeOf: PlaceOf) {
+  const hasAdvice = sides.every(({ state }) => state.policies.length <= POLICIES_MAX);
+  const listFindings = ({ state, maps }: Steering): Fault[] => {
+    // A map that has never been compiled has no regions.
+    const compiled = new Map([...maps].filter(([, { regions }]) => regions.length > 0));
+    const advice = hasAdvice ? listAdvice(state, compiled, placeOf) : [];
+    return [...[...maps.values()].flatMap(({ faults }) => faults), ...advice];
+  };
+  return [listFindings(sides[0]), listFindings(sides[1])] as const;
 }
