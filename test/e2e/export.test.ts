@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth export`: its files pass `check`, change no answer, and end the changes by API. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { saveDownload } from "../../src/features/export/download.ts";
 import { exportFiles, exportWhenMerged } from "../../src/features/export/export.ts";
+import { SAVED_TABLE_NAME } from "../../src/runtime/dataplane/saved/saved-name.ts";
 import {
   createSite,
   httpRequest,
@@ -155,11 +156,12 @@ test("export", async (t) => {
       const exported = read("azimuth.yaml");
       site.replace("azimuth.yaml", `${new Map(before).get("azimuth.yaml")}# edited\n`);
       const isRefused = async () =>
-        /changes by API: zone api\.example.*name api\.example/.test(
+        /CONFIG_EXPORT_LINE_LOST.*: zone api\.example.*name api\.example/.test(
           (await server.api("/api/v1/status")).text,
         );
       await until("the edit is refused", isRefused);
       await server.stop();
+      rmSync(site.path(`state/${SAVED_TABLE_NAME}`));
       server = await startTestDaemon(site);
       assert.deepEqual(await answers(), expected);
       assert.ok(await isRefused());
@@ -179,6 +181,7 @@ test("export", async (t) => {
     await send("zones", "POST", { zone: "api.example", nameservers: ["new.example.com."] });
     assert.deepEqual(await ask(server.v4, "api.example", "NS"), ["new.example.com."]);
     assert.deepEqual(await ask(server.v4, "api.example", "MX"), []);
+    assert.doesNotMatch((await server.api("/api/v1/reload", "POST")).text, /deleted by API/);
   });
 });
 

@@ -24,6 +24,7 @@ import {
   measureInput,
   PACK_ZONES_MAX,
   PACK_ZONES_MIN,
+  URGENT_ZONES_MAX,
   type ZoneToCompile,
 } from "./batches.ts";
 import { type PackOptions, reportPackedZones, runPackHere, runPackInPool } from "./pack-runs.ts";
@@ -107,8 +108,10 @@ export class Batcher {
   }
 
   #gather(builds: readonly Build[], options: BuildOptions): void {
-    const send = (): void =>
-      this.#buildInBatches(this.#gathered.splice(0), { ...options, isUrgent: false });
+    const send = (): void => {
+      const isUrgent = this.#gathered.length <= URGENT_ZONES_MAX;
+      this.#buildInBatches(this.#gathered.splice(0), { ...options, isUrgent });
+    };
     if (this.#gathered.length === 0) setTimeout(send, GATHER_MS);
     this.#gathered.push(...builds);
   }

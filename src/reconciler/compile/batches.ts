@@ -24,6 +24,9 @@ const BATCH_OCTETS_MAX = 512 * 1024;
  */
 export const MANY_ZONES = BATCH_FILES_MAX;
 
+/** A change of more zones is not urgent. Each may take ten milliseconds to sign. */
+export const URGENT_ZONES_MAX = 16;
+
 /** A pack is not worth its cost for fewer zones. */
 export const PACK_ZONES_MIN = 256;
 /** The control thread needs some milliseconds for the results of a pack of this size. */

@@ -58,7 +58,7 @@ function takeLaterState(core: ControlCore, event: Configured, steer: Steer): Con
 }
 
 /**
- * Returns "structure" if the steering needs a publication. Otherwise it returns the policies in which
+ * Returns "structure" if this change needs a publication of steering. Otherwise it returns the policies in which
  * only TTLs differ, if any: their plans are rewritten in place.
  */
 function classifySteeringChange(core: ControlCore, state: DesiredState): Wanted["change"] {
@@ -69,7 +69,7 @@ function classifySteeringChange(core: ControlCore, state: DesiredState): Wanted[
 
 /**
  * The planning sets `core.desired`, and may run in the failover thread. A change of zones alone is
- * not sent there, because zones come and go by the thousand.
+ * not sent there, because zones come and go by the thousand, unless an endpoint has a scheduled end.
  */
 function setDesiredState(
   core: ControlCore,

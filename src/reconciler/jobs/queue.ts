@@ -18,7 +18,12 @@ import { collectWhenCalm } from "../../base/system/garbage.ts";
 import { trimSoon } from "../../runtime/dataplane/spare-memory.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import { PACK_ZONES_MAX, PACK_ZONES_MIN, type ZoneToCompile } from "../compile/batches.ts";
+import {
+  PACK_ZONES_MAX,
+  PACK_ZONES_MIN,
+  URGENT_ZONES_MAX,
+  type ZoneToCompile,
+} from "../compile/batches.ts";
 import { THREADS } from "../compile/pool.ts";
 import { requestDueRetries } from "../core/next-job.ts";
 import {
@@ -106,8 +111,6 @@ export interface Queue {
 
 /** How long one lane may run in a turn, since the API needs this thread too. Milliseconds. */
 const TURN_MS = 20;
-/** A change of more zones is not urgent. Each may take ten milliseconds to sign. */
-const URGENT_ZONES_MAX = 16;
 /** One pack for each thread keeps the pool busy. */
 const BUILDS_MAX = THREADS * PACK_ZONES_MAX;
 /** Each running signing keeps the table from reusing memory. */

@@ -132,7 +132,7 @@ function describeLag(parts: RowParts, work: Work): Lag {
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
 
-/** The version of the store is 1 if the zone has no basis, or one from before the store was replaced by a copy. */
+/** Returns 1 if the zone has no basis, or one from before the store was replaced by a copy. */
 function findFirstUnservedVersion(parts: RowParts, apex: string): number {
   const served = parts.bases.served.get(apex);
   const isOfPresentStore = served !== undefined && isBasisCurrent(parts, served, 0);

@@ -140,7 +140,7 @@ function handleChangedFiles(
 }
 
 /**
- * Selects the files of a revision that is not loaded yet. Example: revision 8 is being written while
+ * Selects the files of a revision that is not loaded yet (revision-is-whole). Example: revision 8 is being written while
  * 7 is loaded, so its zone files wait. The cluster then requests a reload, whose `check` releases them.
  */
 function listFilesOfNextRevision(

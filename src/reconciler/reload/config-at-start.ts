@@ -55,7 +55,7 @@ export function chooseFirst(
   const findSaved = () => (servesSaved ? readSaved(options)?.state : undefined);
   const harm =
     refuseEmptiedFolder(findSaved, fromFile, faults) ??
-    refuseLostExportLine(findSaved, fromFile, data.configFile) ??
+    refuseLostExportLine(() => readSaved(options)?.state, fromFile, data) ??
     refuseEndOfSavedTransfers(fromFile, data.configFile);
   if (harm) return { good: readSaved(options), first, refusal: harm };
 

@@ -34,7 +34,7 @@ export function findRefusal(
   isConfirmed: boolean,
 ): Fault | null {
   const file = data.configFile;
-  const lostLine = isConfirmed ? null : refuseLostExportLine(() => files, next, file);
+  const lostLine = isConfirmed ? null : refuseLostExportLine(() => files, next, data);
   if (lostLine !== null) return lostLine;
 
   // The members of catalogs count too: removing a catalog removes them, and their saved data.

@@ -5,6 +5,7 @@
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import {
   lacksExportLine,
@@ -16,11 +17,13 @@ import { PAST_KEYS } from "../../state/merge/past.ts";
 import { rowValueIn } from "../../state/merge/steering/values.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { readInPages } from "../../state/store/zone-rows.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { resourceKeyFromText, resourceText } from "../../steering/resource/overlay/keys.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { HOW_TO_CONFIRM, listRemovedApexes } from "../core/removals.ts";
+import { HOW_TO_CONFIRM } from "../core/removals.ts";
 import { decodeStoredZone, ZONES_SCOPE } from "../desired/stored-zone-rows.ts";
+import type { ConfigurationOptions } from "./config-state.ts";
 
 const NAMED_MAX = 5;
 
@@ -31,11 +34,11 @@ const NAMED_MAX = 5;
 export function refuseLostExportLine(
   findBefore: () => DesiredState | undefined,
   { node, state }: LastGood,
-  file: string,
+  { configFile: file, node: { stateFolder } }: ConfigurationOptions["data"],
 ): Fault | null {
   if (node.cluster || state.exportPoint !== undefined) return null;
 
-  const reader = openStoreReader(node.stateFolder);
+  const reader = openStoreReader(stateFolder);
   try {
     const forZones = lacksExportLine(reader, ZONES_PAST_SCOPE, state);
     const forSteering = lacksExportLine(reader, STEERING_PAST_SCOPE, state);
@@ -58,13 +61,18 @@ export function refuseLostExportLine(
   }
 }
 
+/** The zones of the API that would go, return, or get other settings. */
 function listLostZones(reader: StoreReader, before: DesiredState, next: DesiredState): string[] {
-  const wasExported = (apex: string): boolean => {
+  const isOfApi = (apex: string): boolean => {
     const row = reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
-    return row ? decodeStoredZone(row).exported !== undefined : false;
+    return row ? decodeStoredZone(row).wasInFiles === true : false;
   };
-  return listRemovedApexes(before, next)
-    .filter(wasExported)
+  const differs = (apex: string): boolean =>
+    !sameValue(findZoneByApex(before, apex), findZoneByApex(next, apex), "file", "steered");
+
+  const { removed, put } = diffZones(before, next);
+  return [...removed, ...put.map(apexOf).filter(differs)]
+    .filter(isOfApi)
     .map((apex) => `zone ${apex}`);
 }
 

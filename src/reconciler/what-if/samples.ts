@@ -11,6 +11,7 @@
 
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { MapNetworks } from "../../serving/table/map-networks.ts";
+import { regionFromLeaf } from "../../steering/geo/layers.ts";
 import { keyHigh, v4Octets } from "../../steering/geo/prefix.ts";
 import { createUsedLeafTest } from "../../steering/geo/sizes.ts";
 import type { Admitted } from "./admitted.ts";
@@ -27,7 +28,7 @@ export interface MappedClient extends SampleClient {
   readonly regions: readonly [number, number];
 }
 
-/** All addresses with one pair of old and new region. */
+/** All addresses with one pair of old and new region and, in a private zone, the same `allowQuery` lists. */
 interface Cell {
   /** The number of its addresses that are in use, that is, likely to have clients. */
   size: number;
@@ -55,9 +56,6 @@ export function createSampler(
 }
 
 type Partition = Pick<MapNetworks, "starts" | "leaves">;
-
-/** A leaf is a map's entry for a network. Its low 16 bits are the region, and the others the source of that region. */
-const regionOfLeaf = (leaf: number): number => leaf & 0xffff;
 
 /** Picks about `count` clients. A first walk measures the cells, and a second picks addresses from them. */
 export function sampleClients(
@@ -101,8 +99,8 @@ export function sampleClients(
     while (cell.picked < cell.wanted && (cell.picked + 0.5) * spacing < cell.passed + size) {
       const address = start + Math.floor((cell.picked + 0.5) * spacing - cell.passed);
       const regions = [
-        regionOfLeaf(leaves[0]!),
-        regionOfLeaf(leaves[geoMaps.length - 1]!),
+        regionFromLeaf(leaves[0]!),
+        regionFromLeaf(leaves[geoMaps.length - 1]!),
       ] as const;
       const part = cell.size / usedCount / cell.wanted;
       samples.push({ address: v4Octets(address), part, regions });
@@ -157,7 +155,7 @@ function walkRanges(
     for (let i = 0; i < maps.length; i += 1) {
       end = Math.min(end, findEnd(i));
       leaves[i] = maps[i]!.leaves[positions[i]!]!;
-      key = key * 0x10000 + regionOfLeaf(leaves[i]!);
+      key = key * 0x10000 + regionFromLeaf(leaves[i]!);
     }
 
     visit(start, end - start, key, leaves);

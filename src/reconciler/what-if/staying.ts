@@ -11,7 +11,7 @@ import type { Pair } from "../../steering/planning/moves/compare.ts";
 import { addToKeyedSum, type Choice, type Choices } from "../../steering/planning/moves/spread.ts";
 import type { Policy } from "../../steering/resource/types.ts";
 
-/** Whether a client's hash is the same after the change, is a new one, or is not used by either policy. */
+/** Whether a client's hash is the same after the change, is a new one, or decides nothing. */
 export type Hashing = "same" | "new" | "none";
 
 /** By endpoint id: a fraction of the clients. */

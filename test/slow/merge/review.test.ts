@@ -397,6 +397,7 @@ test("the review reports a rollback that ends signing, and new zones that valida
     site.replace("azimuth.yaml", stringify({ ...sections(), zones }));
     await on("apply azimuth.yaml --yes");
   }
+  assert.match(await on("undo --yes", 1), /The last change is revision:2 .*`azimuth rollback 1`/);
   assert.match(await on("rollback 1 --yes", 1), /a.example.: the parent is asked to remove the DS/);
   assert.doesNotMatch(await on("zone add new.a.example --file b.zone"), /validators/);
   assert.match(
