@@ -32,6 +32,7 @@ export function readStateBeforeStart(
   loaded: LastGood,
   state: DesiredState,
 ): DesiredState | null {
+  // The root is 0 if the server has started without a saved table.
   if (loaded.node.cluster || currentRoot(memory.control) === 0) return null;
 
   const savedAtMs = readChangeTimeMs(join(stateFolder, LAST_GOOD_NAME));

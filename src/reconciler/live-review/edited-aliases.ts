@@ -77,6 +77,7 @@ export class EditedAliases {
   reportHarms(): void {
     const report = this.#report;
     const served = describeServed(this.#host, this.#loop().core);
+    // The edits are served already, so each review gets an empty candidate, and only the records.
     try {
       for (const { apex, before, names } of this.#repointed.splice(0)) {
         const repointed = followTargets(this.#loop(), names);

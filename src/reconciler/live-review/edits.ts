@@ -27,7 +27,7 @@ import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
-import { listZonesToResend } from "../desired/wanted-transfers.ts";
+import { listZonesStaleAtSecondaries } from "../desired/wanted-transfers.ts";
 import { logFaults } from "../jobs/log-faults.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { EditedZone } from "../jobs/parts.ts";
@@ -180,7 +180,7 @@ class EditReviewer {
       zones: changes,
       steering: [before, after],
       catalogs: after.catalogs,
-      resent: listZonesToResend(before, after),
+      staleAtSecondaries: listZonesStaleAtSecondaries(before, after),
       findRows: findRowsIn(this.#reader()),
     });
     this.#snapshot ??= takeSnapshot(this.#loop(), before);
@@ -191,7 +191,8 @@ class EditReviewer {
         this.#newZones.push(apex);
         this.#aliases.noteNewZone(apex);
       }
-      // Changes by API that the file overrides are logged when the merge is stored, and not here.
+      // `unsettled` has the merges that are not stored yet. The changes by API that they override
+      // are logged when they are stored, and not here.
       for (const line of this.#storedZones.unsettled.get(apex)?.overridden ?? [])
         report.addLine(line);
     }
@@ -265,6 +266,7 @@ class EditReviewer {
     // The files of zones that the API has deleted are not watched, so any reload may follow an edit of them.
     if (!this.#hasRevision()) this.note(this.#storedZones.listDeleted().map(deletedZoneText));
 
+    // A line "hidden in example.org. by the zone a.example.org." is dropped if that zone is gone again.
     const lines = this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone));
     const { omittedCount } = this.report;
     this.#clearReport();

@@ -161,6 +161,7 @@ async function findLosses(
   const { added, error } = await compareWithStaged(host, rollout, [zone, next], changed);
   if (error !== undefined && isMade)
     return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
+  // A file that is signed already takes no changes by API, which would break its signatures.
   if (added.get(apex)?.includes(Type.RRSIG))
     return [lostToRolloutText(`has a signed file for ${apex}`)];
 

@@ -33,6 +33,7 @@ export function describeServed({ memory, services, catalogs }: Server, core: Cor
   };
 }
 
+/** Gives for each zone a test whether an RRset has a row in the store, or null if none has. */
 export function findRowsIn(reader: StoreReader): FindRows {
   return (apex) => {
     if (!hasRRsetRows(reader, apex)) return null;

@@ -65,8 +65,9 @@ export async function compareWithStaged(
   changed: readonly NamedType[],
 ): Promise<StagedZone> {
   const { apex, file, aliases, steered, strict } = next;
+  const readServedDigest = () => host.loop.rows.served(apex)?.file;
   const staysTheSame = (): boolean =>
-    digestOfStaged(findZoneByApex(files, apex)!) === host.loop.rows.served(apex)?.file &&
+    digestOfStaged(findZoneByApex(files, apex)!) === readServedDigest() &&
     zone !== undefined &&
     sameNames(zone.steered, steered) &&
     zone.strict === strict;
@@ -76,6 +77,7 @@ export async function compareWithStaged(
   const cachedResult = cached && (await cached.result);
   const { reader } = host.store;
   const { version } = reader.head();
+  // Any change may repair an error, or cause a warning, which refuses a `strict` zone.
   if (cachedResult && !cachedResult.error && !strict) {
     const altersResult = ({ owner, type }: NamedType): boolean =>
       STRUCTURAL_TYPES.includes(type) || cachedResult.added.has(owner);

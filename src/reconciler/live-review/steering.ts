@@ -10,8 +10,8 @@ import type { CoreView, MapRecord } from "../core/state.ts";
 import { listAdvice } from "../jobs/advice.ts";
 
 /**
- * With more policies, computing advice would delay the reply. It still appears in the log a little
- * later.
+ * With more policies, computing advice (warnings such as a missing failover) would delay the reply.
+ * It still appears in the log a little later.
  */
 const POLICIES_MAX = 1000;
 

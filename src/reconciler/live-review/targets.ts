@@ -26,6 +26,7 @@ export interface Snapshot {
 export function takeSnapshot({ publisher }: Loop, state: DesiredState): Snapshot {
   const { table, control } = publisher.memory;
   const readPresentZones = () => zonesInTable(table, currentRoot(control));
+  // A hold keeps the memory of this table from being reused. A publication may end a weak one.
   const hold = takeHold(publisher, { isWeak: true });
   const heldZones = readPresentZones();
   return {
@@ -35,7 +36,7 @@ export function takeSnapshot({ publisher }: Loop, state: DesiredState): Snapshot
   };
 }
 
-/** Follows the new targets that were left unknown, in the present table. */
+/** Continues each new chain in the present table. `unknown` is the name at which its zone's review stopped. */
 export function followTargets({ publisher }: Loop, names: readonly Repointed[]): Repointed[] {
   const { endOf } = readServedNames(publisher.memory);
   return names.map(({ ends: [oldEnd, newEnd], ...rest }) => {

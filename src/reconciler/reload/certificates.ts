@@ -101,6 +101,7 @@ function missingListenerFaults({ zones, catalogs = [] }: KeyUsers): Fault[] {
   return [fault("TLS_LISTENER_MISSING", placeOfFile("node.tls"), detail)];
 }
 
+/** Checks only the files that are named outside section `node`, which all servers of a cluster share. */
 export function sharedFileFaults(
   state: Pick<DesiredState, "probes" | "loads" | "keys" | "remotes">,
 ): readonly Fault[] {

@@ -27,14 +27,13 @@ import { WatchList, type WatchListOptions } from "./watch-list.ts";
 
 /** No operator has confirmed the reloads that a changed file causes, so they may not remove most zones. */
 const UNCONFIRMED = false;
-/** The number of a revision ends within this many octets of the list of its files. */
-const REVISION_END_MAX = 12;
+const REVISION_DIGITS_MAX = 12;
 
 export interface ChangedFiles extends Pick<WatchList, "configured" | "read"> {
   /** Checks all files now, also those that jobs have only just reported. */
   check(): void;
   isChecking(): boolean;
-  /** Like `read`, for the zones of the start. */
+  /** Like `read`, for many zones that were read at the start, with their stamps in arrays. */
   readColumns(columns: ZoneColumns): void;
   close(): void;
 }
@@ -156,6 +155,7 @@ function listFilesOfNextRevision(
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
 
   const isAhead = readWrittenRevision(stateFolder) > loaded.revision;
+  // After a refused reload these files do not wait, because their revision may never be loaded.
   return isAhead && !isRefused ? shared : [];
 }
 
@@ -163,7 +163,7 @@ function listFilesOfNextRevision(
 function readWrittenRevision(stateFolder: string): number {
   const list = readRegular(join(stateFolder, SHARED_LOADED));
   if (typeof list === "string") return 0;
-  return Number.parseInt(String.fromCharCode(...list.subarray(0, REVISION_END_MAX)), 10);
+  return Number.parseInt(String.fromCharCode(...list.subarray(0, REVISION_DIGITS_MAX)), 10);
 }
 
 /**
@@ -227,6 +227,7 @@ function keepsMembers(
   members: Members,
 ): boolean {
   const { zoneFiles } = loaded;
+  // If the last reading is not in force, the folders may differ from `zoneFiles` in more than `members`.
   if (members === null || zoneFiles === undefined || isRefused || isHeld) return false;
 
   try {

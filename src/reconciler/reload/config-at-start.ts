@@ -26,6 +26,7 @@ import { openLastGood, readLastGood } from "./last-good.ts";
 import { refuseLostExportLine } from "./lost-export-line.ts";
 
 interface FirstChoice {
+  /** The result of reading the file. */
   readonly first: Result<Loaded>;
   /** The configuration to use; null if only the saved table can serve. */
   readonly good: LastGood | null;
@@ -33,7 +34,10 @@ interface FirstChoice {
   readonly refusal: Fault | null;
 }
 
-/** Chooses the file if it is good, else the last good configuration. Throws if there is nothing to serve. */
+/**
+ * Chooses the file if it is good, else the last good configuration. Throws if there is nothing to serve.
+ * `passedLastGood` comes from the main thread: what it has read, or what was in force when this thread died.
+ */
 export function chooseFirst(
   options: ConfigurationOptions,
   passedLastGood: LastGood | null,

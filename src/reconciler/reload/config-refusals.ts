@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Refuses a configuration that can be read, but would remove most zones, cut off secondaries,
- * exceed the resources of the server, or add shares with unequal address families.
+ * exceed the resources of the server, or split traffic between pools of which only some have IPv4 or IPv6.
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -80,17 +80,18 @@ function refuseSignatureGrowth(
   return isWorse ? excess : null;
 }
 
-/** `after` also has the members of received catalogs, which no produced catalog lists. */
+/** Refuses a catalog that covers a private zone, until `includePrivate` decides whether to list it. */
 function refuseUndecidedCatalog(after: DesiredState, { node, state }: LastGood, file: string) {
-  // A cluster's revision is stored, and so is served as it is.
+  // A cluster has stored its revision already, so each server must serve it.
   if (node.cluster || state.catalogs === undefined) return null;
+  // The filter drops the members of received catalogs, which no catalog of this server lists.
   const zones = Iterator.from(after.zones)
     .filter((zone) => isPrivate(zone) && (zone.isFromApi || findZoneByApex(state, zone.apex)))
     .toArray();
   return findUndecidedCatalogs({ zones, catalogs: state.catalogs }, file)[0] ?? null;
 }
 
-/** A cluster's revision is stored, and so is served as it is. */
+/** A cluster is exempt: it has stored its revision already, so each server must serve it. */
 function refuseUnequalShares(
   before: DesiredState,
   after: DesiredState,

@@ -77,6 +77,6 @@ export function findPlaces(
   return loaded.placeOf ?? placeNowhere(file);
 }
 
-/** Whether harmful edits of files need an order. In a cluster, `apply` has reviewed them. */
+/** Whether `node.requireForce` applies to edits of the files. In a cluster, `apply` has reviewed them. */
 export const guardsFiles = ({ requireForce, cluster }: LastGood["node"]): boolean =>
   requireForce && !cluster;

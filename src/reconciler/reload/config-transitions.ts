@@ -11,6 +11,7 @@ const SAVED = "there is no last good one, so only the saved table is served";
 const TAKEN_BACK = "the refused edit was taken back, so the files are those in force";
 
 export function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {
+  /** The reason that was recorded last, so that it is recorded only once. Null after a load. */
   let refusal: string | null = null;
   const record = (from: string, to: string, reason: string): void => {
     const about = { kind: "server", subject: "configuration" } as const;

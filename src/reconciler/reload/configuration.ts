@@ -61,7 +61,7 @@ export const NEEDS_RESTART = "changes of section node take effect at the next st
 export function openConfiguration(options: ConfigurationOptions): Configuration {
   const keeper = new ConfigurationKeeper(options);
   const { state } = keeper;
-  // Large folders take seconds to read, and the saved table is to follow health meanwhile.
+  // Large folders take seconds to read, and failover must work for the saved table meanwhile.
   const callerReadsLater = keeper.passedLastGood === null && options.servesSaved;
   if (!callerReadsLater) keeper.readFirst();
 
@@ -126,12 +126,14 @@ class ConfigurationKeeper {
     const { data, log } = this.#options;
     this.readFirst();
 
-    // A zone of the API may need a key that the files do not, and the store is open only now.
+    // This warning is about a missing TSIG secret that no zone of the files needs. A zone of the API
+    // may need it, and the store is open only now.
     const lacksKey = state.credentialFaults.some(({ key }) => key === "SECRET_FILE_ABSENT");
     if (lacksKey) state.credentialFaults = this.#listCredentialFaults();
     for (const fault of state.credentialFaults) logFault(log, fault);
 
-    // A reload is refused for these. A start is not, or a zone that was made private would stay public.
+    // A catalog that covers a private zone needs `includePrivate`, or a reload is refused. A start
+    // only logs that, or a zone that was made private would stay public.
     const undecided = findUndecidedCatalogs(state.loaded.state, data.configFile);
     for (const fault of undecided) logFault(log, fault);
 
@@ -181,7 +183,7 @@ class ConfigurationKeeper {
     state.unapplied = listChangesNeedingRestart(next.node, data.node);
     if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
 
-    // A revision that was removed from the disk stays in force until the next one comes.
+    // `awaitsRevision` means that the disk has no revision. The one in force stays until the next comes.
     const hasLostRevision = next.awaitsRevision && state.loaded.revision !== undefined;
     if (hasLostRevision) return;
 

@@ -20,13 +20,13 @@ export function refuseEmptiedFolder(
   if (before === undefined) return null;
 
   const removed = new Set(listRemovedApexes(before, next.state));
-  const used = new Set(
+  const foldersWithZones = new Set(
     [...next.state.zones].filter((zone) => zone.isFromFolder).map(({ file }) => dirname(file)),
   );
   const gone = [...before.zones]
     .filter(
       ({ apex, file, isFromFolder }) =>
-        isFromFolder && removed.has(apex) && !used.has(dirname(file)),
+        isFromFolder && removed.has(apex) && !foldersWithZones.has(dirname(file)),
     )
     .map(({ apex }) => apex);
   if (gone.length === 0) return null;

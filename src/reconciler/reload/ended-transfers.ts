@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Refuses a configuration in which the first steered name of a zone ends the transfers to its
- * secondaries. A reload compares it with the one in force. A start, an upgrade and `check` compare
- * it with the last good one.
+ * secondaries, because the zone lacks `transferSteered: flatten`. A reload compares the configuration
+ * with the one in force. A start, an upgrade and `check` compare it with the last good one.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";

@@ -16,6 +16,7 @@ export function findLastGood(configFile: string): LastGood | null {
   if (folder === null) return null;
 
   return readLastGood(folder, resolve(configFile), (problem) => {
+    // The format of an earlier release is no damage: the start migrates it.
     if (!needsMigration(folder)) writeStderr(`azimuth: ${problem}\n`);
   });
 }

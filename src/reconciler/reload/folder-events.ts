@@ -31,8 +31,8 @@ export interface FolderEvents {
   isNamed(folder: string): boolean;
   /** Whether the folder is due for its second report, without names (M3). */
   isRecheck(folder: string, now: number): boolean;
-  /** Called just before the folder is reported. `isSame` is true if it has the same inode. */
-  changed(folder: string, isSame: boolean, now: number): void;
+  /** Called just before the folder is reported. Unless `trustsNames`, any member counts as changed. */
+  changed(folder: string, trustsNames: boolean, now: number): void;
   /**
    * Returns the members for a report, and starts anew. With `keeps` they stay, because a folder is
    * held back and will need them.
@@ -63,9 +63,9 @@ export function createFolderEvents(): FolderEvents {
     },
     isNamed: (folder) => named.has(folder),
     isRecheck,
-    changed(folder, isSame, now) {
+    changed(folder, trustsNames, now) {
       const wasNamed = named.delete(folder);
-      if (!wasNamed || !isSame || isRecheck(folder, now)) members = null;
+      if (!wasNamed || !trustsNames || isRecheck(folder, now)) members = null;
       if (members === null) recheckAt.delete(folder);
       else if (!recheckAt.has(folder)) recheckAt.set(folder, now + RECHECK_MS);
     },
@@ -79,6 +79,7 @@ export function createFolderEvents(): FolderEvents {
   };
 }
 
+/** Returns the union, or null once `a` is so large that listing the folders is quicker. */
 export function joinMembers(a: Members, b: Members): Members {
   return a === null || b === null || a.size > EVENTS_MAX ? null : new Set([...a, ...b]);
 }

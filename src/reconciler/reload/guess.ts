@@ -3,7 +3,8 @@
  * Guesses a few options of the node, for threads that start before the configuration is checked
  * (src/app/server/early.ts). A start waits for this file, so it imports little.
  *
- * A guess is wrong for JSON and anchors. It may only begin work that is discarded unless the loader agrees.
+ * A guess can be wrong if the file is JSON or uses YAML anchors. So the work that it begins must be
+ * discarded unless the loader agrees.
  */
 import { dirname, resolve } from "node:path";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";

@@ -155,6 +155,7 @@ export function secretFaults(
   ];
 }
 
+/** Checks the secrets outside section `node`. `spared` is the result of `findSparedKeys`. */
 export function sharedSecretFaults(
   state: Pick<DesiredState, "keys" | "loads">,
   spared?: ReadonlySet<string>,

@@ -20,8 +20,8 @@ export const hasLargeFolders = ({ zoneFiles = [] }: Pick<Listed, "zoneFiles">): 
   zoneFiles.length >= LARGE_FOLDER_FILES;
 
 /**
- * Returns the paths that are in the folders but not in `zoneFiles`, or the reverse. Null if a
- * folder cannot be read.
+ * Returns the paths that are in the folders but not in the sorted `zoneFiles`, or the reverse. Null
+ * if a folder cannot be read.
  */
 export async function findChangedMembers({ folders, zoneFiles = [] }: Listed): Promise<Members> {
   const members = new Set<string>();

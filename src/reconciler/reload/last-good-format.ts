@@ -25,6 +25,6 @@ export interface SavedEdit {
   readonly baseSize: number;
   readonly baseId: string;
   readonly changes: StateChanges;
-  /** The fields of `LastGood` that depend on the text of the file. */
+  /** The fields of `LastGood` that depend on the text of the file. `nodes` counts its YAML nodes. */
   readonly text: Pick<LastGood, "digest" | "faults" | "nodes">;
 }

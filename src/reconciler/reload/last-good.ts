@@ -54,7 +54,7 @@ function restoreConfiguration(
 
   const whole = expandRuns(saved);
   const lastGood = isEdit ? applyEdit(first, whole) : whole;
-  return saved.reader === getReaderId() ? lastGood : adopt(lastGood);
+  return saved.reader === getReaderId() ? lastGood : adaptToThisReader(lastGood);
 }
 
 function expandRuns({ runs, lastGood }: Saved): LastGood {
@@ -71,7 +71,7 @@ function applyEdit({ changes, text }: SavedEdit, base: LastGood): LastGood {
  * program are updated, since it may be gone. This one may judge the text differently, so the digest
  * becomes one that no text has.
  */
-function adopt(lastGood: LastGood): LastGood {
+function adaptToThisReader(lastGood: LastGood): LastGood {
   const { state } = lastGood;
   const maps = state.maps.map((map) => ({
     ...map,
@@ -104,6 +104,7 @@ export function readLastGood(
  * wrong "no" costs nothing but time.
  */
 export function hadLargeFolders(folder: string): boolean {
+  // The encoded file begins with the field names of `Saved`, and "runs" comes first if it is there.
   const mark = '[[["runs"';
   return [LAST_GOOD_NAME, LAST_BASE_NAME].some(
     (name) => readFileStart(join(folder, name), mark.length).toString("latin1") === mark,

@@ -36,7 +36,8 @@ export function refuseLostExportLine(
   { node, state }: LastGood,
   { configFile: file, node: { stateFolder } }: ConfigurationOptions["data"],
 ): Fault | null {
-  if (node.cluster || state.exportPoint !== undefined) return null;
+  const hasExportLine = state.exportPoint !== undefined;
+  if (node.cluster || hasExportLine) return null;
 
   const reader = openStoreReader(stateFolder);
   try {
@@ -63,10 +64,12 @@ export function refuseLostExportLine(
 
 /** The zones of the API that would go, return, or get other settings. */
 function listLostZones(reader: StoreReader, before: DesiredState, next: DesiredState): string[] {
+  // A zone has a row if the API has changed it, and `wasInFiles` if some files have had it too.
   const isOfApi = (apex: string): boolean => {
     const row = reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
     return row ? decodeStoredZone(row).wasInFiles === true : false;
   };
+  // The fields "file" and "steered" are left out of the comparison.
   const differs = (apex: string): boolean =>
     !sameValue(findZoneByApex(before, apex), findZoneByApex(next, apex), "file", "steered");
 
@@ -76,7 +79,7 @@ function listLostZones(reader: StoreReader, before: DesiredState, next: DesiredS
     .map((apex) => `zone ${apex}`);
 }
 
-/** Only a resource that the API has changed has a past. */
+/** The resources that the API has changed, and the new file changes again. Each has a row "past <resource>". */
 function listLostSteering(reader: StoreReader, before: DesiredState, next: DesiredState): string[] {
   const [exported, edited] = [viewOfFiles(before), viewOfFiles(next)];
   return readInPages(reader, STEERING_PAST_SCOPE, PAST_KEYS)

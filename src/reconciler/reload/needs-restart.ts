@@ -3,6 +3,7 @@
 
 import type { NodeConfig } from "../../state/config/node.ts";
 
+/** The fields of `NodeConfig` that have another name in azimuth.yaml. */
 const OPTION_NAMES: Readonly<Record<string, string>> = {
   stateFolder: "state",
   strategiesFolder: "strategies",

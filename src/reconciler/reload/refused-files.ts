@@ -4,8 +4,8 @@
  * metrics.
  *
  * The previous content usually stays in force, so a problem would show only at a restart, or when
- * the data is too old. Each file has a sample while it is valid, too. So an alert can distinguish a
- * repaired file from one that is not used any more.
+ * the data is too old. The metric also has a sample, 0, for each valid file. So an alert can
+ * distinguish a repaired file from one that is not used any more.
  */
 
 import { severityOf } from "../../base/common/faults.ts";

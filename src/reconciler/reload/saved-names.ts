@@ -22,7 +22,8 @@ import type { PlainState, Steering, Zone } from "../../steering/resource/types.t
 export function withEqualParts(before: LastGood, after: LastGood): LastGood {
   const old = before.state;
   const next = after.state;
-  // A saved edit cannot express the revision of a cluster, or a section that was removed.
+  // `nodes`, the count of YAML nodes, is absent if most of the text is steered names. A saved edit
+  // cannot express the revision of a cluster, or a section that was removed.
   const isSuited = after.nodes === undefined && !after.node.cluster;
   if (!isSuited || Object.keys(old).join() !== Object.keys(next).join()) return after;
 
@@ -57,6 +58,7 @@ const PAGES_MAX = 256;
 export function withoutEqualNames(before: PlainState, changes: StateChanges): StateChanges | null {
   let changedCount = 0;
   const put = changes.zones.put.map((zone): SavedZone => {
+    // A zone with few steered names has a plain list, and no pages.
     if (!isPacked(zone.steered)) return zone;
 
     const names = findZoneByApex(before, zone.apex)?.steered ?? [];
@@ -72,6 +74,7 @@ export function withoutEqualNames(before: PlainState, changes: StateChanges): St
   return changedCount > PAGES_MAX ? null : { ...changes, zones: { ...changes.zones, put } };
 }
 
+/** Undoes `withoutEqualNames`. */
 export function withAllNames(before: PlainState, changes: StateChanges): StateChanges {
   const put = changes.zones.put.map(({ pages, ...zone }: SavedZone) => {
     if (pages === undefined) return zone;

@@ -45,12 +45,14 @@ type Configuration = Pick<LastGood, "state" | "digest">;
  */
 export function digestAccessSettings({ state, digest }: Configuration): string {
   const { zones, zoneDefaults = {}, remotes, catalogs = [] } = state;
-  // Those zones are then private too, and cannot be told from the others. So every edit counts.
+  // A default `allowQuery` also makes the zones of folders private, so the lists below would depend
+  // on them. The digest of the whole text is used instead, and every edit counts.
   if (zoneDefaults["allowQuery"] !== undefined) return hash("sha256", digest);
 
   const lists = [];
   for (const { apex, transfer } of zones) {
     const { allowQuery, allowTransfer, catalog } = transfer;
+    // A catalog zone without `allowQuery` answers only the clients of `allowTransfer`.
     if (catalog !== null) lists.push([apex, allowQuery, allowTransfer, catalog]);
     else if (allowQuery !== undefined) lists.push([apex, allowQuery]);
   }
@@ -58,7 +60,7 @@ export function digestAccessSettings({ state, digest }: Configuration): string {
   return hash("sha256", JSON.stringify([lists, catalogs, remotes, zoneDefaults["allowTransfer"]]));
 }
 
-/** Returns "" if there is none. */
+/** Returns the digest, or "" if the table is behind or the file is missing, which reads as zeros. */
 export function readVoucher(folder: string): string {
   const octets = readFileStart(join(folder, VOUCHER_NAME), DIGEST_LENGTH);
   return octets[0] === 0 || isSavedTableBehind(folder) ? "" : octets.toString("latin1");
@@ -106,11 +108,11 @@ interface Binding {
 
 export interface VoucherKeeper extends Binding {
   /**
-   * Call it with each configuration that comes into force. `changes` counts the changed lists.
-   * Returns true if the table must be saved, so that the file is written.
+   * Call it with each configuration that comes into force. `changes` rises whenever an `allowQuery`
+   * changes. Returns true if the table must be saved, so that the file is written.
    */
   configured(configuration: Configuration, changes: number): boolean;
-  /** Call it when a save begins, and its result when that has succeeded. */
+  /** Call it when a save of the table begins. After a success, call the result, which writes the voucher. */
   take(): () => void;
   /**
    * Resolves when no crash can bring back an older table than the one in force: that one is saved,
@@ -165,7 +167,8 @@ export function createVoucherKeeper(
       inForce = configuration;
       if (changes !== knownChanges) {
         digestToWrite = "";
-        // Without a file, nothing would show that a power failure may have taken increments.
+        // A bound voucher is emptied and not removed: after a power failure, the start must still
+        // see that the table may lack changes.
         if (binding.isBound()) isBehind = invalidate(markSavedTableBehind);
         else if (digestInFile !== "") invalidate(removeVoucher);
       }

@@ -30,6 +30,7 @@ export async function listUnappliedEdits(
   server: Server,
   { loaded, faults, unapplied }: ConfigurationState,
 ): Promise<string[]> {
+  // The stamp of a revision is a text with its number and the list of its files.
   const stamp = loaded.revision === undefined ? "" : readSharedStamp(server.stateFolder);
   // A revision may have a million files, of which few are newer than their copies.
   const newer: string[] = [];
@@ -45,6 +46,7 @@ export async function listUnappliedEdits(
 
   return [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    // This warning is about edits of azimuth.yaml outside section `node`, which a cluster ignores.
     ...faults
       .filter(({ key }) => key === "CONFIG_SHARED")
       .map(({ place, detail }) => `${place.file}: ${detail}`),

@@ -52,7 +52,7 @@ export function checkLateStamps(state: WatchState, list: readonly FileStamp[]): 
 
   const check = examineFiles(state, WITHOUT_WAITING, state.touched, files);
   // The folders were not examined, so their changed members are kept.
-  reportChanges(state, { ...check, holdsFolder: true });
+  reportChanges(state, { ...check, keepsMembers: true });
 }
 
 /**
@@ -62,6 +62,8 @@ export function checkLateStamps(state: WatchState, list: readonly FileStamp[]): 
 function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
   if (state.files.size <= SLICE_FILES) {
     const startedAt = performance.now();
+    // With null, the check also finds the unrelated writes (W6). A requested check keeps the names,
+    // so that it examines the AWAITED files among them.
     if (careful) state.touched = null;
     checkFiles(state, careful, [...state.files.keys()]);
     state.fullCheckMs = performance.now() - startedAt;
@@ -121,7 +123,7 @@ function examineFiles(
     changed: [],
     waitMs: Number.POSITIVE_INFINITY,
     skippedCount: 0,
-    holdsFolder: false,
+    keepsMembers: false,
   };
   for (const file of files) examineFile(state, check, file);
 
@@ -132,9 +134,9 @@ function examineFiles(
   return check;
 }
 
-function reportChanges(state: WatchState, { changed, waitMs, holdsFolder }: FileCheck): void {
+function reportChanges(state: WatchState, { changed, waitMs, keepsMembers }: FileCheck): void {
   if (waitMs < Number.POSITIVE_INFINITY) state.timers.within(waitMs);
-  if (changed.length > 0) state.onChange(changed, state.events.take(holdsFolder));
+  if (changed.length > 0) state.onChange(changed, state.events.take(keepsMembers));
 }
 
 interface FileCheck {
@@ -148,7 +150,7 @@ interface FileCheck {
   /** The number of files without an event whose job has not reported a stamp yet (W7). */
   skippedCount: number;
   /** Whether the changed members of folders are kept for a later report. */
-  holdsFolder: boolean;
+  keepsMembers: boolean;
 }
 
 function examineFile(state: WatchState, check: FileCheck, file: string): void {
@@ -174,7 +176,7 @@ function examineFile(state: WatchState, check: FileCheck, file: string): void {
   const leftMs = careful ? computeWaitMs(state, file, known, stamp, now) : 0;
   if (leftMs > 0) {
     check.waitMs = Math.min(check.waitMs, leftMs);
-    check.holdsFolder ||= isFolder;
+    check.keepsMembers ||= isFolder;
     return;
   }
 

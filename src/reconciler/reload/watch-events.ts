@@ -11,6 +11,7 @@ import { QUIET_MS } from "./half-written.ts";
 import { AWAITED, type Known, readKnown, type WatchState } from "./watch-state.ts";
 import { QUIET_RENAME_MS } from "./watch-timers.ts";
 
+/** The most written paths that are remembered, so that a busy folder cannot fill the memory. */
 const WRITTEN_MAX = 1000;
 
 /** A report that does not examine the folders keeps their changed members for a later one. */
@@ -28,6 +29,7 @@ export function onEvent(
   }
 
   const path = join(folder, name);
+  // `isOwn` is true for the files that the server writes itself, at each refresh of a secondary zone.
   if (!state.files.has(path) && state.isOwn(path)) return;
   if (event === "rename") onRename(state, folder, path);
   else onWrite(state, path);
@@ -44,7 +46,7 @@ function onUnnamedEvent(state: WatchState): void {
 function onRename(state: WatchState, folder: string, path: string): void {
   if (state.zoneFolders.has(folder)) state.events.note(path);
   else state.events.note();
-  // The rename may have made an ignored file relevant (W6).
+  // Writes to `unrelated` files are ignored (W6), but a watched link may now point to one of them.
   if (!state.isOwn(path)) state.unrelated.clear();
 
   noteTouched(state, path);
@@ -54,6 +56,7 @@ function onRename(state: WatchState, folder: string, path: string): void {
 
 function onWrite(state: WatchState, path: string): void {
   const { files, unwatchedWrites, written } = state;
+  // This only counts the event, because the kernel may drop some in a flood.
   state.events.note();
   if (state.unrelated.has(path)) return;
   if (unwatchedWrites.size < WRITTEN_MAX && !files.has(path)) unwatchedWrites.add(path);
@@ -64,6 +67,7 @@ function onWrite(state: WatchState, path: string): void {
   state.timers.within(QUIET_MS);
 }
 
+/** With too many paths `touched` becomes null, so the next check examines all files. */
 function noteTouched(state: WatchState, path: string): void {
   if (state.touched === null) return;
   if (state.touched.size > state.files.size + WRITTEN_MAX) state.touched = null;

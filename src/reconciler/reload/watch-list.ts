@@ -16,7 +16,7 @@ import { AWAITED } from "./watch-state.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. */
 const BATCH_MS = 100;
-/** Dropping unused files takes a pass over all zones, so it waits until there may be so many per zone. */
+/** Dropping unused files takes a pass over all zones, so it waits until there may be one per 20 zones. */
 const UNUSED_SHARE_MAX = 1 / 20;
 
 export interface WatchListOptions {
@@ -88,16 +88,20 @@ export class WatchList {
     const { active, configFile, configuration, loop } = this.#options;
     const { loaded, readAt } = configuration().state;
     const isFirst = this.#configuration === null;
-    const watchedBefore = new Set(this.#configuration?.files);
+    // `files` has the configuration file, its zone folders, databases, certificates and secrets.
+    const pathsBefore = new Set(this.#configuration?.files);
     this.#configuration = loaded;
     this.#maybeUnusedCount = 0;
 
-    // At first the files of zone folders are passed as they are listed, without stamps. That needs events.
+    // Passing the files of zone folders as one list saves an object for each, but makes them all AWAITED.
+    // After the first call, that would discard their known stamps. And an edit of an AWAITED file
+    // shows only by an event of the operating system, which a watcher gets only if it is `active`.
     const members = isFirst && active ? loaded.zoneFiles : undefined;
     const { zones } = loaded.state;
     const otherZones = members ? zones.filter((zone) => !zone.isFromFolder) : zones;
 
     const { filesRead } = loop();
+    // Passing "" has the watcher read the stamp now. With AWAITED it waits for that of the zone's job.
     const configurationFiles = loaded.files.map((file) => ({ file, stamp: "" }));
     const list = [...configurationFiles, ...listAwaitedFiles(otherZones)];
     for (const files of filesRead.zones.all()) list.push(...files.filter(isWatched));
@@ -105,9 +109,7 @@ export class WatchList {
     this.#watcher.setFiles(list, loaded.folders, members);
 
     // Paths that were not watched so far may have changed since the configuration was read.
-    const added = [resolve(configFile), ...loaded.folders].filter(
-      (path) => !watchedBefore.has(path),
-    );
+    const added = [resolve(configFile), ...loaded.folders].filter((path) => !pathsBefore.has(path));
     this.#watcher.recheck(added, readAt);
   }
 }

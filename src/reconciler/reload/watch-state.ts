@@ -80,7 +80,7 @@ export function readKnown(file: string, stamp: string, isFolder: boolean): Known
   return { stamp, endsLine: !isFolder && stamp !== "" && endsLine(file) };
 }
 
-/** Milliseconds of UNIX time; NaN for a file that is not there. */
+/** The ctime of a stamp "mtime-size-ctime-inode", in milliseconds of UNIX time; NaN for a missing file. */
 export function changeTimeOf(stamp: string): number {
   return Number(stamp.split("-").at(-2)) / 1e6;
 }

@@ -172,6 +172,7 @@ function stampAwaitedMembers(
 ): readonly FileStamp[] {
   const others: FileStamp[] = [];
   zones.forEach(({ file }, i) => {
+    // While a check waits for stamps, -1 (no row) sends all files to `addFiles`, which resumes it.
     const row = awaitingStamp.size === 0 ? members.rowOf(file) : -1;
     if (members.stampAt(row) === AWAITED) members.put(row, stamps[i]!, endsLine[i]!);
     else others.push({ file, stamp: stamps[i]!, endsLine: endsLine[i] });

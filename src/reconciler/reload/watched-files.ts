@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The watched files and folders, each as it was last reported. The members of the zone folders at
- * the start are rows, and all others are entries of a map.
+ * the start are rows of arrays, since an object for each costs too much memory. All other files are
+ * entries of a map. For them `rowOf` returns -1, which `at` and `clear` accept.
  */
 import { type Stamped, StampRows } from "../compile/stamp-rows.ts";
 
