@@ -23,7 +23,7 @@ import {
 import { createScratch } from "../../reconciler/compile/revision-files.ts";
 import { addStoredLookups } from "../../reconciler/desired/stored-lookups.ts";
 import { applyStoredChanges } from "../../reconciler/desired/stored-steering.ts";
-import { listZonesToResend } from "../../reconciler/desired/wanted-transfers.ts";
+import { listZonesStaleAtSecondaries } from "../../reconciler/desired/wanted-transfers.ts";
 import { readLastGood } from "../../reconciler/reload/last-good.ts";
 import {
   createAliasEffects,
@@ -159,7 +159,7 @@ function findHarms(
     zones: changes,
     steering: [before, after],
     catalogs: after.catalogs,
-    resent: listZonesToResend(before, after),
+    staleAtSecondaries: listZonesStaleAtSecondaries(before, after),
   });
   const owners = Map.groupBy(review.owners, (owner) => findEnclosingZone(after, owner)?.apex);
 

@@ -43,6 +43,7 @@ export function assignMembers(tracker: CatalogState): boolean {
   tracker.owned = byZone(memberships);
   tracker.unsaved = true;
 
+  // A reset member is "configured" until a configuration without it is in force. Only then can its reset end.
   for (const zone of reset) leaving.set(zone, "configured");
   for (const zone of removed) leaving.delete(zone);
   for (const zone of [...reset, ...removed]) copiesToDelete.add(zone);

@@ -10,8 +10,8 @@
  *   P1  Normally only the zones that have changed are checked. All are checked after a start, after
  *       a change of the catalog's settings, and after the store was replaced.
  *   P2  A transaction lists the rows of its zones in `reads`, and fails if one has changed
- *       meanwhile. Its sender also names the revision of the files. So a server that is behind
- *       cannot undo a later change.
+ *       meanwhile. In a cluster the caller also adds the revision of its files. So a server that
+ *       is behind cannot undo a later change.
  *   P3  The serial rises with each transaction that changes members, even if the catalog was
  *       removed and created again. It is at least the UNIX time, so that a store restored from a
  *       backup soon overtakes the secondaries.
@@ -73,7 +73,7 @@ interface Work {
   cursor: string | null;
 }
 
-/** `isHeld` returns true for a catalog that must not be created in the store yet. */
+/** `isHeld` is true for a catalog that must not be created yet: after a loss of the store it would lack the API's zones. */
 export function createProducer(
   unixNow = Date.now,
   isHeld: (apex: string) => boolean = () => false,
@@ -89,6 +89,7 @@ export function createProducer(
     want(next) {
       const before = wantedZones;
       wantedZones = next;
+      // Without earlier catalogs, each gets a full check, so the difference is not needed.
       const { removed, put } =
         works.size === 0 ? { removed: [], put: [] } : diffZones(before, next);
 

@@ -82,7 +82,7 @@ function readCatalogIfNew(
   return true;
 }
 
-/** The dropped members are kept if they are most zones of the server (G5). Null if they may go. */
+/** Returns why the dropped members are kept: they are most of the zones, not counting those of the API (G5). Null if they may go. */
 function explainHold({ given, memberships }: CatalogState, dropped: readonly CatalogMember[]) {
   const zoneCount = dropped.length === 0 ? 0 : countGuarded(given!) + memberships.length;
   const apexes = dropped.map(({ zone }) => zone);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Makes the desired state from the configuration, by steps that services register. Each step sees what the earlier
- * ones have added, so their order is part of the behaviour, and is defined only here. Periods are applied afterwards
- * (src/steering/resource/periods.ts).
+ * ones have added, so their order is part of the behaviour, and is defined only here. The schedules in `active` are applied
+ * afterwards (src/steering/resource/periods.ts).
  */
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { StoreChanges } from "./store.ts";

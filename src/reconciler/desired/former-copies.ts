@@ -14,7 +14,8 @@ type Zones = Pick<DesiredState, "zones">;
 
 /**
  * Must be called before `after` is in force. The copy is not deleted earlier, when the zone becomes
- * a primary, because it is the last version until the new file is loaded.
+ * a primary, because it is the last version until the new file is loaded. If that never happened
+ * (`isLoaded` is false), the copy stays.
  */
 export function removeFormerCopies(
   before: Zones,

@@ -14,7 +14,7 @@ const HOLD_MS_MAX = 30_000;
 export interface Joining {
   /**
    * Whether a change has to wait. The first such change begins the hold. `isRevision` is true for a
-   * revision of the cluster.
+   * revision of the cluster, which may arrive before the cluster's store has replaced this server's.
    */
   holds(isRevision: boolean): boolean;
   isHolding(): boolean;
@@ -37,7 +37,8 @@ export function createJoining({ stateFolder, canHold, now }: JoiningOptions): Jo
   const progressed = (): void => {
     endsAt = now() + HOLD_MS_MAX;
   };
-  // The order matters, because the server's own store is set aside before it is replaced.
+  // The server's own store is copied to a backup, then replaced, and the backup is deleted after the merge. The store is
+  // checked first: in the other order, a replacement between the two checks would be missed.
   const isUnmerged = (isRevision: boolean): boolean =>
     (isRevision && hasOwnStore(stateFolder)) || listReplacedStores(stateFolder).length > 0;
 
@@ -64,8 +65,8 @@ export function createJoining({ stateFolder, canHold, now }: JoiningOptions): Jo
 function hasOwnStore(stateFolder: string): boolean {
   const reader = openStoreReader(stateFolder);
   try {
-    const { version, position } = reader.head();
-    return version > 0 && position === 0;
+    const { version, position: lastClusterEntry } = reader.head();
+    return version > 0 && lastClusterEntry === 0;
   } catch {
     return false;
   } finally {

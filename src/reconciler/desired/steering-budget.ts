@@ -33,7 +33,7 @@ const MAP_SIZE = 12 * MIB;
  */
 const REPLAN_SHARE = 0.6;
 /** This much of the replanning fits into the general reserve of memory. */
-const NOTABLE_SIZE = 32 * MIB;
+const RESERVED_SIZE = 32 * MIB;
 /** The most garbage that a failover of many policies leaves until the next collection. */
 const FAILOVER_GARBAGE_MAX = 60 * MIB;
 /** With so much room for each policy, no estimate is needed. */
@@ -49,7 +49,7 @@ export function explainSteeringShortage(before: Steering, after: Steering): stri
   const growth = total - estimateSteering(before).total;
   if (growth <= 0) return null;
 
-  const replanning = Math.max(0, REPLAN_SHARE * total - NOTABLE_SIZE);
+  const replanning = Math.max(0, REPLAN_SHARE * total - RESERVED_SIZE);
   const garbage = Math.min(failover, FAILOVER_GARBAGE_MAX);
   return explainShortage(growth + replanning + failover + garbage);
 }
@@ -68,6 +68,7 @@ export function estimateSteering({ maps, policies, pools }: Steering) {
   let failover = 0;
   const countedPoolSets = new Set<string>();
 
+  // Policies that differ only in their ids are counted once.
   for (const { sample: policy } of listPolicyKinds(policies)) {
     const regions = regionCounts.get(policy.map) ?? 1;
     const used = [...new Set(policy.match.flatMap((rule) => rule.pools))];
@@ -83,6 +84,7 @@ export function estimateSteering({ maps, policies, pools }: Steering) {
   return { total, failover };
 }
 
+/** The regions that a map gets from its database. A map without one has a single region. */
 function countPlaces({ isBuiltin, cityFile, countryFile }: GeoMap): number {
   if (isBuiltin || cityFile !== "") return REGIONS.states;
   return countryFile === "" ? 1 : REGIONS.countries;

@@ -39,8 +39,8 @@ export function readStoredKey(reader: StoreReader, name: string): StoredKey | nu
 const decodeKey = (value: Uint8Array): StoredKey => JSON.parse(Buffer.from(value).toString());
 
 /**
- * The id by which settings refer to the key with this absolute name. It is also valid as an id in
- * the files.
+ * The id by which settings refer to a key: `xfr.example.` gives `xfr.example`. A name that would not
+ * be valid as an id in the files gives a hash.
  */
 export function storedKeyId(name: string): string {
   const bare = name.slice(0, -1);

@@ -87,7 +87,7 @@ export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string)
   const inFiles = zoneOfFiles(files, apex, row);
   if (row === undefined) return inFiles;
 
-  // The API may have set the `allowQuery` of a stand-in, so the zone keeps it if the files have none.
+  // While the store cannot be read, a zone that was private stays so even if the files have no `allowQuery`: the API may have set it.
   const wasPrivate = standIns.has(row) && row !== CLOSED_ROW;
   if (wasPrivate && inFiles !== undefined && inFiles.transfer.allowQuery === undefined)
     return withFields(inFiles, decodeOnce(cache, row.settings!, files), ["allowQuery"]);
@@ -139,7 +139,10 @@ function mergeRow(cache: ZoneCache, files: DesiredState, apex: string): StoredZo
   return row;
 }
 
-/** Reads the step to these files. Returns the zones that it may concern even if their entry in the files is the same. */
+/**
+ * Reads the step to these files, and returns the zones that it may concern even if their entry in the files is the same: none
+ * for an edit, all for a new export, and for a rollback those that any files have had.
+ */
 export function prepareStep(cache: ZoneCache, files: DesiredState): Iterable<string> {
   const { knownFiles } = cache;
   cache.step = readZonesStep(files, knownFiles ? cache.reader() : null, ZONES_SCOPE, knownFiles);

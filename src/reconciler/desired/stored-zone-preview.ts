@@ -52,7 +52,10 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
   };
 }
 
-/** Leaves out the zones that only the API has, and that stay so. */
+/**
+ * Lists the zones that any files have had, or that `next` has. A new export also affects the others that existed when it was
+ * written, since it ends those that it lacks.
+ */
 function listAffectedZones({ rows, step, last }: ZoneCache, next: DesiredState): string[] {
   const isNewExport = step.past.step.exportedAt !== undefined;
   const wasCreatedAfterExport = (apex: string) => step.atExport.get(apex)?.texts === null;
@@ -87,7 +90,7 @@ export function listRolloutLosses(
   const rows = new Map(row === undefined ? [] : [[apex, row]]);
   const stagedCache = { ...copyForFiles(cache, staged), rows };
 
-  // The history will have this request as the first change after a new export.
+  // If the staged files are a new export, this request is the first change after it, but is not in the history yet.
   const { step } = stagedCache;
   if (row !== undefined && !step.atExport.has(apex)) {
     const atExport = describeAtExport(staged, before, row);

@@ -23,7 +23,7 @@ export interface StoredZone extends ZoneRow {
 
 export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSON.stringify(row));
 
-/** Returns the write for a row. A row without any content is deleted. */
+/** Returns the write for a row. An empty row is deleted, unless files have had the zone: a rollback needs that row. */
 export function putStoredZone(apex: string, row: StoredZone): Put {
   const isEmpty =
     row.settings === null && !row.wasInFiles && Object.keys(row.attributes).length === 0;

@@ -122,7 +122,7 @@ const STEP_PARTS = [...SHARED_PARTS, "fileDigest", "revision"] as const;
 
 const NO_FILES = { zones: [] } as unknown as DesiredState;
 
-/** A row with both has a zone that was created again. */
+/** A deleted zone that has `settings` was created again. */
 const isDeletedForGood = ({ isDeleted, settings }: StoredZone) => isDeleted && settings === null;
 
 export function createStoredZones(options: StoredZonesOptions): StoredZones {
@@ -219,6 +219,7 @@ function listMergeWrites(
 
   const writes = [...past.fileWrites];
   for (const [apex, { row, pastText, isAdopted, hidesRecords }] of unsettled) {
+    // An edit that names a zone of the API may be a mistake. While the old row stays, undoing the edit brings the zone back.
     const isAdoptedByEdit = isAdopted && past.step.isEdit;
     if (isAdoptedByEdit && (hidesRecords || !mayAdopt(apex))) continue;
     writes.push(putStoredZone(apex, row));
@@ -316,7 +317,7 @@ function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean
   else cache.rows.set(apex, row);
   cache.unsettled.delete(apex);
 
-  // The history of a new export may have one more change.
+  // For a new export, the step lists the changes made since, and this may be one more.
   if (cache.step.past.step.exportedAt !== undefined) cache.isStepOutdated = true;
   cache.outdated.add(apex);
   return true;

@@ -22,8 +22,8 @@ export function refusedText(hasLastGood: boolean): string {
 }
 
 /**
- * Explains why a zone is served without signatures. Without an apex, it covers all zones of the
- * files.
+ * Explains why a zone is served without signatures: this machine cannot save its keys, or they have
+ * not arrived in time (`missed`). Without an apex, it covers all zones of the files.
  */
 export function explainMissingKeys(
   keys: { whyUnsaved(apex?: string): Fault | null; missed(): readonly string[] },
@@ -51,7 +51,7 @@ export function faultText({ place, detail }: Fault): string {
   return location === "" || detail.startsWith(location) ? detail : `${location}: ${detail}`;
 }
 
-/** Whether a change of the zone's rows may repair the fault. */
+/** Whether a change by API may repair the fault: it is about the store, or about a steered name, which records may clash with. */
 export function mayBeOfRows(fault: Fault): boolean {
   const { key, place } = fault;
   const isRelated = place.file === STORE_FILE || key === "ZONE_STORE_UNREADABLE";

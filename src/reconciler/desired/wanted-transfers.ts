@@ -198,8 +198,11 @@ function flattenByApex(state: DesiredState) {
   return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
 }
 
-/** The secondary zones whose own secondaries need new flattened records. Only their primary sets the serial. */
-export function listZonesToResend(before: DesiredState, after: DesiredState): string[] {
+/**
+ * Lists, for a warning, the zones whose flattened records change while this server is a secondary that passes them on. It
+ * cannot raise their serial, so its own secondaries keep the old records until the primary does.
+ */
+export function listZonesStaleAtSecondaries(before: DesiredState, after: DesiredState): string[] {
   const isPassedOn = (zone: Zone | undefined): boolean =>
     zone !== undefined && !isPrimary(zone) && zone.transfer.allowTransfer.length > 0;
   return listReflattenedZones(before, after).filter((apex) =>

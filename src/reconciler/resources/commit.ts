@@ -8,7 +8,7 @@ import { withHistory } from "../../state/store/history-rows.ts";
 import type { Unserved } from "../../state/store/progress.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import { listReflattenedZones, listZonesToResend } from "../desired/wanted-transfers.ts";
+import { listReflattenedZones, listZonesStaleAtSecondaries } from "../desired/wanted-transfers.ts";
 import { readServedNames } from "../review/served-names.ts";
 import { warnOfStaleSecondaries } from "../review/zones.ts";
 import type { Host } from "../service-host/service.ts";
@@ -111,6 +111,9 @@ export async function raiseSerials(
   const late = [...(await services.raiseSerials(apexes))].map(
     ([apex, reason]) => `the serial of ${apex} has not risen yet: ${reason}`,
   );
-  const stale = warnOfStaleSecondaries(listZonesToResend(...states), readServedNames(memory));
+  const stale = warnOfStaleSecondaries(
+    listZonesStaleAtSecondaries(...states),
+    readServedNames(memory),
+  );
   return { ...result, warnings: [...result.warnings, ...late, ...stale] };
 }

@@ -35,8 +35,8 @@ export interface Candidate {
   /** Pools, policies and steered names. The states need only the zones that have such names. */
   readonly steering?: States | null;
   readonly catalogs?: DesiredState["catalogs"];
-  /** The secondary zones that pass on other records for their steered names. */
-  readonly resent?: readonly string[];
+  /** Secondary zones whose steered names change in the transfers that they send, while their serial stays. */
+  readonly staleAtSecondaries?: readonly string[];
   /** For a change of files, which may hide records of the API. */
   readonly findRows?: FindRows;
   /** A request names what it removes, so a name that ceases to be steered is no `loss`. It may be a harm. */
@@ -51,7 +51,7 @@ export interface CandidateRecords extends Partial<RecordHarms> {
   readonly types?: ReadonlyMap<string, readonly number[]>;
   /** Where the chain of one of `Review.owners` ends. */
   readonly endOf?: (owner: string) => ChainEnd | undefined;
-  /** The zones whose records in the table are outdated. */
+  /** The zones that get a new file which is not served yet. Their records in the table are not searched. */
   readonly outdated?: ReadonlySet<string>;
   /** The states in which `repointed` is evaluated, if the candidate has no steering. */
   readonly states?: States;

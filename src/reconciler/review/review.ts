@@ -39,7 +39,7 @@ export function beginReview(served: Served, candidate: Candidate): Review {
     ...reviewZones(before, zones, names, served.state),
     ...warnOfDroppedMembers(before, zones.put, candidate.catalogs ?? served.state.catalogs),
     ...warnOfRemovedCatalogs(before, zones, served.countMembers),
-    ...warnOfStaleSecondaries(candidate.resent ?? [], names),
+    ...warnOfStaleSecondaries(candidate.staleAtSecondaries ?? [], names),
   ];
   const warnings = [
     ...warnOfIneffectiveSettings(before, zones.put, names),

@@ -26,7 +26,7 @@ import { type Dated, hasSeen, type Position, type Step } from "./positions.ts";
 
 export interface Change extends Difference, Dated {}
 
-/** The version of the open change. It gets a real one if it has to be stored. */
+/** The version of the open change: later than any export, so no file has seen it. past.ts stores a real version in its place. */
 export const OPEN = Number.POSITIVE_INFINITY;
 
 /** The most changes in the past of one item. */

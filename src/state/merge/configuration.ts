@@ -26,11 +26,12 @@ export type ConfigVersion = Pick<
 >;
 
 function describeFile(files: ConfigVersion): NextFile {
-  const { fileDigest = "", exportPoint, revision, restores } = files;
-  return { digest: fileDigest, point: exportPoint, isRollback: restores !== undefined, revision };
+  const { fileDigest = "", exportPoint, revision, restores: restoredRevision } = files;
+  const isRollback = restoredRevision !== undefined;
+  return { digest: fileDigest, point: exportPoint, isRollback, revision };
 }
 
-/** A caller that keeps the rows in memory passes the list of files that it has read with them, since the store may be ahead. */
+/** A caller with cached rows passes the `known` files that it has read with them. The store may have a later merge by now. */
 export function readConfigPast(
   reader: StoreReader,
   scope: string,

@@ -27,7 +27,7 @@ export interface Rules {
   readonly isWonInRollout?: (conflict: FieldPath) => boolean;
   /** Whether this edit of the file is too slight to override a deletion, as a new TTL is. */
   readonly isSlight?: (edit: Difference) => boolean;
-  /** If both sides add the item, they must agree in all fields. Without this, the API may have set further ones. */
+  /** If both sides add the item, they must agree in all fields. By default the API's value may have more fields than the file's. */
   readonly isAddedWhole?: boolean;
 }
 

@@ -49,7 +49,7 @@ export function applyDifference(value: unknown, { before, after }: Difference): 
   for (const name of listFields(value, after)) {
     const difference = { before: readField(before, name), after: readField(after, name) };
     const field = applyDifference(readField(value, name), difference);
-    // A key that is written without a value may mean something, as in `records`.
+    // A key that was written with the value null stays, so that a later check can report it, as in `records: {TXT: null}`.
     if (field !== null || value[name] === null || after[name] === null) fields.push([name, field]);
   }
   return Object.fromEntries(fields);

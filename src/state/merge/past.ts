@@ -113,7 +113,7 @@ export function readPast(
 ): Past {
   const step = findStep(known, file, (point) => isOwnExport(reader, known, point, mayBeOwn));
   const sinceExport = readHistorySinceExport(reader, step);
-  // No export that is known, or has been written, has this version.
+  // An open change is stored with the next version of the store, so that no export written so far counts as having seen it.
   const openVersion = reader.head().version + 1;
   const files = (step.known ?? known).files;
   return {
@@ -121,6 +121,7 @@ export function readPast(
     mergedAt: known.mergedAt,
     sinceExport,
     isEmpty: known.mergedAt === 0 && !hasPast(reader, scope),
+    // Only the files of a cluster have a revision. Others are never behind.
     isBehind: (known.revision ?? 0) > (file.revision ?? Number.POSITIVE_INFINITY),
     read(key) {
       const value = reader.get({ scope, key: PAST_KEYS + key })?.value;
@@ -141,21 +142,30 @@ function readHistorySinceExport(reader: StoreReader, { exportedAt }: Step): Past
   return hasGapAfter(reader, exportedAt) ? null : [...readHistory(reader, exportedAt)].reverse();
 }
 
-/** The hash after the dot of a point proves it while the history reaches back so far. After that, only the version is left. */
+/**
+ * Whether an export was written from this store. Its point, such as `12.9f3a01bc`, has the store's version, a dot, and a hash
+ * of the last history entry up to that version. A point without the hash, such as `12`, could be of any store, and never counts.
+ */
 function isOwnExport(reader: StoreReader, known: KnownFiles, point: StorePoint, mayBeOwn: boolean) {
   if (isOwnPoint(reader, point)) return true;
 
+  // The history may have overwritten that entry. Then the hash cannot be checked, and a plausible version is enough.
   const version = versionAt(point);
+  const hasHash = point.includes(".");
   const isPlausible = mayBeOwn && known.files.length > 0 && version <= reader.head().version;
-  return isPlausible && point.includes(".") && hasGapAfter(reader, version);
+  return isPlausible && hasHash && hasGapAfter(reader, version);
 }
 
-/** Changes that cancel each other are not needed once all recent files have seen them. */
+/**
+ * Whether the past of an item can be deleted. Changes that cancel each other, such as 1 to 2 and 2 to 1, still matter for a
+ * rollback to a file that has seen only the first. So they stay until each of the last 100 files has seen them all.
+ */
 function canForget(changes: readonly Change[], files: KnownFiles["files"]): boolean {
   if (changes.length === 0) return true;
   if (files.length < FILES_MAX) return false;
   if (isEffective(sumDifferences(changes))) return false;
 
+  // A full list has those 100, and then one that may be far older, because the list never drops its last entry.
   const recent = files.slice(0, -1);
   return changes.every((change) => recent.every((file) => hasSeen(file, change)));
 }
@@ -185,6 +195,7 @@ export const staleExportText = (subject: string): string =>
 
 const NAMED_MAX = 20;
 
+/** For changes that a rollback serves again, because the older files have not seen them. */
 export const returnedText = (items: readonly string[]): string =>
   `${listText(items, NAMED_MAX)}: the change made by API stays in force, because these files are older than it`;
 

@@ -123,7 +123,8 @@ function findOrigin(files: readonly KnownFile[], file: NextFile, isOwn: IsOwn): 
   }
   if (inForce === undefined) return point === undefined ? SEEN_ONLY_COPIED : SEEN_ALL_MIGRATED;
 
-  // An unknown file is an edit of the one in force, unless it is older than all known ones.
+  // An unknown file is an edit of the one in force, unless it is older than all known ones: a rollback beyond the list,
+  // or a file without an export line where the store has only ever known exports.
   const isBeforeExports = point === undefined && files.every((known) => known.point !== undefined);
   return isRollback || isBeforeExports ? BEFORE_ALL : inForce;
 }
@@ -134,7 +135,8 @@ export function findEarlierFile(files: readonly KnownFile[], file: NextFile) {
   const itself = files.find((known) => known.digest === digest);
   if (itself !== undefined || point === undefined) return itself;
 
-  // The file that a zone has at its first change is recorded without its export line. Any line up to `upTo` may be its own.
+  // The file that a zone has at its first change is recorded without its export line. With `upTo: 40`, that line may have
+  // named any version up to 40.
   const mayHaveLine = (known: KnownFile): boolean =>
     known.point === undefined ? versionAt(point) <= known.upTo : known.point === point;
   const [inForce] = files;
@@ -148,7 +150,7 @@ export function findEarlierFile(files: readonly KnownFile[], file: NextFile) {
 
 function putFirst(file: KnownFile, files: readonly KnownFile[]): KnownFile[] {
   const others = files.filter(({ digest }) => digest !== file.digest);
-  // The oldest always stays, so the second oldest makes room.
+  // The second oldest makes room. The oldest stays, so that a rollback to it, such as to revision 0, is still recognised.
   if (others.length >= FILES_MAX) others.splice(-2, 1);
   return [file, ...others];
 }

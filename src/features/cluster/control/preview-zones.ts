@@ -11,7 +11,7 @@ import {
   type RevisionZones,
   type RevisionZonesJob,
 } from "../../../reconciler/compile/revision-zones.ts";
-import { listZonesToResend } from "../../../reconciler/desired/wanted-transfers.ts";
+import { listZonesStaleAtSecondaries } from "../../../reconciler/desired/wanted-transfers.ts";
 import { findRowsIn } from "../../../reconciler/live-review/served.ts";
 import { childZones } from "../../../reconciler/live-review/signing.ts";
 import { reviewInThread } from "../../../reconciler/live-review/thread.ts";
@@ -194,7 +194,7 @@ export function describeCandidate(host: Host, { next, stored, steering }: Compar
     zones: { removed: [...new Set([...ended, ...stored.ended])].sort(), put },
     steering: composed,
     catalogs: next.state.catalogs ?? [],
-    resent: listZonesToResend(...composed),
+    staleAtSecondaries: listZonesStaleAtSecondaries(...composed),
     findRows: findRowsIn(host.store.reader),
   };
 }

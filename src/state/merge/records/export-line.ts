@@ -4,8 +4,8 @@
  * written. It names the last change in the store that the export contains. When the file comes into
  * force, later changes by API are therefore kept, and an edit of the exported ones takes effect.
  *
- * The line also names the files that the export was made from. They show that it is of this store when the history no
- * longer does.
+ * The line also names the files that the export was made from. If the store knows one of them, the export is taken for its
+ * own even when the history is too short to check the hash of the point.
  */
 
 import { nameToText } from "../../../dns/protocol/names.ts";
@@ -57,10 +57,10 @@ export function formatZoneExportLine(
   point: StorePoint,
   from: { readonly digest: string | undefined; readonly earlier: ZoneExport | undefined },
 ): string {
-  const { file } = readZoneHead(reader, scope);
-  if (file === null) return "";
+  const { file: fileOfRows } = readZoneHead(reader, scope);
+  if (fileOfRows === null) return "";
 
-  const digests = new Set([from.digest ?? file.digest, file.digest].map(shortDigest));
+  const digests = new Set([from.digest ?? fileOfRows.digest, fileOfRows.digest].map(shortDigest));
   const sources = [...digests, ...(from.earlier?.sources ?? [])].slice(0, SOURCES_MAX);
   return `; azimuth export of ${sources} with the changes up to ${point}: keep this line.\n`;
 }

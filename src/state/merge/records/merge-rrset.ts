@@ -38,7 +38,7 @@ export function mergeRRset(
   const beforeRollout = past.beforeRollout.get(key);
   const isUntouched =
     past.step.isEdit && stored?.base === baseOf(inFile) && !beforeRollout && winner === undefined;
-  // A row that equals its base changes nothing, and is merged so that it goes.
+  // `baseOf` is the digest of an RRset. A row with the digest of its own base is needless, and the merge below deletes it.
   if (isUntouched && baseOf(stored) !== stored.base) return { key, stored, row: stored };
 
   const values = new RRsetValues(inFile);
@@ -94,6 +94,7 @@ function readItem(
   else if (past.deletedKeys.has(key)) row = { before: null, after: null };
 
   let atExport: Item["atExport"];
+  // An export omits ACME challenges and steered RRsets. It has not seen their changes, so their absence is no removal.
   const isLeftOut = past.step.exportedAt !== undefined && past.isUnexported(rrsetInFile);
   if (isLeftOut) atExport = { value: inFile };
   else if (past.atExport.has(key)) atExport = { value: exportedValue };

@@ -20,7 +20,7 @@ export function* mergeZoneRows(
   past = NO_ZONE_PAST,
 ): Generator<Verdict> {
   const isSigned = isSignedFile(file);
-  // A change may have deleted its row.
+  // These RRsets were changed too, but may have no row any more.
   const otherKeys = [...past.deletedKeys, ...past.beforeRollout.keys()];
   for (const owner of groupRowsByOwner(rows, past.scan(), otherKeys))
     yield* mergeOwner(past, owner, listFileRRsetsAt(file, owner.owner), isSigned);
@@ -44,6 +44,7 @@ function mergeOwner(
   };
   for (const { type } of rrsets) merge(type, isSigned ? "file" : undefined);
 
+  // A row from the rollout of this file deletes the file's RRsets that clash with it, as a CNAME does an A RRset.
   if (past.beforeRollout.size > 0) {
     for (const { key, row } of listWithRecords(byType)) {
       if (!past.beforeRollout.has(key)) continue;
@@ -60,12 +61,15 @@ const listWithRecords = (byType: ReadonlyMap<number, Verdict>): WithRecords[] =>
   [...byType.values()].filter((verdict): verdict is WithRecords => !!verdict.row?.rdatas.length);
 
 function listClashesInFile(row: RRset, inFile: readonly RRset[]): RRset[] {
-  // ALIAS has a private type number. A file that has it beside addresses uses it for data of its own.
+  // An ALIAS clashes with A and AAAA. But its type number is private, so a file that has both uses it for other data.
   const blocksAlias = (rrset: RRset) => hasBlockedAlias([rrset, row]) && !hasBlockedAlias(inFile);
   return inFile.filter((rrset) => excludes(rrset.type, row.type) || blocksAlias(rrset));
 }
 
-/** Any row gives way to the file. One that returns from the past also gives way to the stored rows, which did not know it. */
+/**
+ * Lists the rows that lose a clash. Any row loses against an RRset of the file. One that a rollback brings back (no `stored`)
+ * also loses against the stored rows, which were written while it was absent.
+ */
 function listExcluded(byType: ReadonlyMap<number, Verdict>, inFile: readonly RRset[]) {
   const served = listWithRecords(byType);
   const fromFile = inFile.filter(({ type }) => byType.get(type)?.row === undefined);

@@ -40,7 +40,7 @@ export function* groupRowsByOwner(
       if (key !== null && (smallestKey === null || key < smallestKey)) smallestKey = key;
     if (smallestKey === null) return;
 
-    // A key ends with the type, so the part before it identifies the owner.
+    // A key ends with the type, as in `r www.example.com. 28`, so the part before it identifies the owner.
     const prefix = smallestKey.slice(0, smallestKey.lastIndexOf(" ") + 1);
     const rrsetByKey = new Map<string, RRsetRows>();
     const entryFor = (key: string): RRsetRows => {

@@ -15,7 +15,7 @@ import type { Change } from "../changes.ts";
 /** `data` is a digest of the records, or the JSON of a base whose records are not known. Null: there is no such RRset. */
 export type RRsetValue = { readonly ttl: number; readonly data: string } | null;
 
-/** In the past of an RRset. `ttl` is that of the value, if it differs from that of the digest. */
+/** The two sides of a change in the stored past. `ttl` is set if the value's TTL is not the one in the digest `base`. */
 type StoredBefore = (Base & { readonly ttl?: number }) | null;
 type StoredAfter = readonly [ttl: number, ...rdatas: string[]] | null;
 
@@ -37,13 +37,14 @@ export class RRsetValues {
   fromRRset({ ttl, rdatas }: Pick<RRset, "ttl" | "rdatas">): RRsetValue {
     if (rdatas.length === 0) return null;
 
+    // With a fixed TTL, the digest depends on the records alone.
     const data = baseOf({ ...this.#name, ttl: 0, rdatas });
     this.#byData.set(data, rdatas);
     this.#ttls.push(ttl);
     return { ttl, data };
   }
 
-  /** Call it when all versions with records have been converted. */
+  /** Finds the records of a base among those that `fromRRset` has had so far. So all known RRsets must be converted first. */
   fromBase({ base, baseTtl }: Base): RRsetValue {
     if (base === "") return null;
 
@@ -55,7 +56,7 @@ export class RRsetValues {
     return { ttl: baseTtl ?? 0, data: JSON.stringify({ base, baseTtl }) };
   }
 
-  /** It has no records for null. */
+  /** Null gives an RRset without records. */
   toRRset(value: unknown): RRset {
     const { ttl = 0, data = "" } = (value as RRsetValue) ?? {};
     return { ...this.#name, ttl, rdatas: this.#byData.get(data) ?? [] };

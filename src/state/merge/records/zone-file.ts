@@ -52,6 +52,7 @@ export function computeServedSerial(
   { file, serial: currentSerial }: Pick<ZoneHead, "file" | "serial">,
   { digest, serial }: { readonly digest: string; readonly serial: number },
 ): number {
+  // `file` is the one that the zone's rows belong to. A zone without rows has no serial in the store.
   if (file === null) return serial;
   // A flush writes the served zone into its file. `flushed` is the digest of that file, which is no
   // change if it has the current serial.

@@ -104,7 +104,7 @@ export function readZonePast(
 
 /**
  * Only a merge writes the list of known files, so it lacks the file that a zone had at its first change. The zone's head
- * names that file, which has seen all that the store had before.
+ * names that file. It was recorded at `fileVersion`, and counts as having seen all versions before that.
  */
 function addFileInForce(stored: StoredFiles, { file, fileVersion }: ZoneHead): StoredFiles {
   const known = { ...stored, mergedAt: fileVersion };

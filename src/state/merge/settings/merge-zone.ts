@@ -82,7 +82,8 @@ function findZonesAtExport(reader: StoreReader, scope: string, past: Past, readT
     return atExport;
   }
 
-  // An entry of the history has `zone` if it has changed settings. The first one has replaced those of the export.
+  // An entry that has changed settings has `zone`: the `properties` before it, and the `tag` null if it deleted the zone.
+  // So the first entry of a zone has the settings of the export.
   const byApex = Map.groupBy(past.sinceExport, ({ zone, apex }) => zone && apex);
   for (const [apex, entries] of byApex) {
     if (apex === undefined) continue;
@@ -102,6 +103,7 @@ export function mergeZone(
 ): MergedZone | null {
   const { past, readTexts } = step;
   const zone = findZoneByApex(files, apex);
+  // After a rollback or a new export, other changes count as seen, so even a row that still fits may have to change.
   const needsPast = !past.step.isEdit && (row.wasInFiles || past.step.exportedAt !== undefined);
   if (!needsPast && isUntouched(files, zone, row)) return null;
 
@@ -136,6 +138,7 @@ export function mergeZone(
   };
 }
 
+/** Whether the files still have what the row assumes: the zone that it deletes, no zone where it adds one, or its bases. */
 function isUntouched(files: DesiredState, zone: Zone | undefined, row: ZoneRow): boolean {
   const { settings, exported, isDeleted } = row;
   if (isDeleted) return zone !== undefined;
@@ -196,6 +199,7 @@ function mergeZoneChanges(
   return { ...outcome, changes: [...earlier, ...outcome.changes], isIgnored };
 }
 
+/** Returns the row for a zone of the API alone (`settings`), of the files and the API (`exported`), or of the files alone. */
 function toRow(
   step: Step,
   files: DesiredState,
@@ -210,7 +214,7 @@ function toRow(
   if (isIgnored) return { settings, isDeleted: true };
   if (settings === null || inFile === null) return { settings };
 
-  // A zone that is written into the files by hand belongs to them alone.
+  // A zone that is written into the files by hand belongs to them alone, also after further edits (`row.settings` is null).
   const isOfExport = files.exportPoint !== undefined && (row.settings !== null || !step.isEdit);
   const served = FIELDS.filter((field) => (value as FieldTexts)[field] !== inFile[field]);
   if (!row.exported && !isOfExport && served.length === 0) return { settings: null };

@@ -53,7 +53,7 @@ export function zoneOfFiles(
   return row?.isDeleted ? undefined : findZoneByApex(files, apex);
 }
 
-/** The fields of the row after the API has deleted the zone. */
+/** The fields of the row after the API has deleted the zone. Only a zone that files have had could return, and needs a mark. */
 export const recordDeletion = (row: ZoneRow | undefined): Omit<ZoneRow, "settings"> =>
   row?.wasInFiles ? { isDeleted: true, wasInFiles: true } : {};
 

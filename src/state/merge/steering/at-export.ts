@@ -36,6 +36,7 @@ export function findResourcesAtExport(
   const keys = reader.keysBetween(STEERING_SCOPE, "", exportedAt);
   // Without the history, the files stand in for the export as it was written, so all later changes stay.
   if (sinceExport === null) {
+    // The scope also has copies of resources of the files (merge.ts), which are no changes.
     const resourceKeys = keys.filter((key) => !key.startsWith(COPY_PREFIX));
     return new Map(
       resourceKeys.map((key) => [key, { value: rowValueIn(files, resourceKeyFromText(key)) }]),
@@ -44,7 +45,8 @@ export function findResourcesAtExport(
 
   const since = Math.max(exportedAt, mergedAt);
   const sinceMerge = new Set(reader.keysBetween(STEERING_SCOPE, "", since));
-  // A row may also be gone because a merge has ended it. Only the list of files shows when that was.
+  // A merge deletes rows too, so only a write after the last merge is that of a request. If no merge is recorded, a key
+  // that has a past is taken to have been written by a merge.
   const isOfRequest = (key: string) => sinceMerge.has(key) && (mergedAt > 0 || read(key) === null);
   // The export had what the first later change of a resource has replaced.
   for (const former of sinceExport.flatMap(({ resources = [] }) => resources)) {
@@ -73,6 +75,6 @@ function listFormerRows(former: FormerResource, keys: readonly string[]): [strin
   return [[keyText(former), settings], ...endpoints];
 }
 
-/** Whether the export names this resource as one whose suspended change it lacks. */
+/** Whether the export lacks the change of this resource, because it was suspended then: stored, but not valid with the files. */
 export const isOmitted = ({ state }: View, key: string): boolean =>
   state.exportOmits?.includes(resourceText(resourceKeyFromText(key))) ?? false;

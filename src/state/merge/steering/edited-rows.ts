@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds the steering rows that an edit of the files may concern: those whose base the files no longer have. There may be a
- * million rows. They are kept in immutable pages, and a page that cannot be concerned is skipped.
+ * million rows: steered names by zone in `rows.names`, and the rest in `rows.others`. They are kept in immutable pages, so
+ * the result for a page is cached, and a page that cannot be concerned is skipped.
  */
 
 import {
@@ -52,6 +53,7 @@ export function* listEditedRows(files: View, rows: RowMap<Override>): Generator<
 const findRowSearch = remembered((sections: Sections) => {
   const mayBeEdited = ([text, { base, staged }]: Entry): boolean => {
     const { kind, id } = resourceKeyFromText(text);
+    // The base of a pool or endpoint is not simply an entry of a section, so the caller compares those.
     if (kind === "pools" || kind === "endpoints" || staged) return true;
     return base !== canonicalText(sections[kind as WrittenSection].get(id));
   };
@@ -70,7 +72,7 @@ const findZoneSearch = remembered((zones: DesiredState["zones"]) => {
   return createPageSearch((rows: readonly ZoneRows[]) => rows.filter(mayBeEdited));
 });
 
-/** For each page, the steered names of the files that had the bases of all its rows. */
+/** For each page, the files' steered names with which it last had no edited row. With the same names it is skipped. */
 const checkedAgainst = new WeakMap<Page<Override>, WeakRef<SteeredNames>>();
 
 function* listEditedNames(

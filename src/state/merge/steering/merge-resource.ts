@@ -52,12 +52,13 @@ export function mergeResource(
   const key = resourceKeyFromText(rowKey);
   const inFile = rowValueIn(files, key);
   const change = stored ? describeRow(key, stored) : describeDeletedRow(step, rowKey);
-  // An export lacks a suspended change, so it had the value before that.
+  // An export omits a change that was suspended (stored, but not served), so it has the value before that change.
   const isSuspended = change !== undefined && isOmitted(files, rowKey);
   const atExport = isSuspended ? { value: change.before } : step.atExport.get(rowKey);
   const item: Item = { past: decodePast(pastText), row: change, inFile, atExport };
 
-  // A change during the rollout of these files is newer than they are, and has brought its own value for them.
+  // A change during the rollout of these files is newer than they are, and has stored in `staged` what to serve with them.
+  // It wins a conflict of the whole resource (the empty path), and of each field that is equal in both of its values.
   const { revision = 0 } = files.state;
   const staged = stored?.staged;
   const isStaged = staged?.revision === revision && !isOverridden;

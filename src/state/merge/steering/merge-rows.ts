@@ -138,9 +138,10 @@ export function readSteeringStep(
   try {
     const past = readConfigPast(reader, STEERING_PAST_SCOPE, files.state, known);
     const atExport = findResourcesAtExport(reader, past, files);
-    // A request that has deleted a row has taken back the unseen changes in its past.
+    // A request that deletes a row takes back the unseen changes in its past. A new file (`step.known`) must merge those keys.
     const hasNewFile = past.step.known !== undefined && past.mergedAt > 0;
     const deleted = hasNewFile ? reader.deletedAfter(STEERING_SCOPE, "", past.mergedAt) : [];
+    // The scope also has copies of resources of the files (merge.ts), which are no changes.
     const deletedRows = deleted.filter((key) => !key.startsWith(COPY_PREFIX));
     return { files, past, atExport, keysWithoutRow: [...deletedRows, ...atExport.keys()] };
   } catch {
