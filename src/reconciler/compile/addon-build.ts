@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds an ordinary zone of any size with the addon, from its text or from the wire form of a
- * secondary. That takes one thread a fraction of the time that the steps of zone.ts take two.
+ * secondary. On one thread the addon is several times as fast as the steps of zone.ts on two.
  *
  * Invariant
  *   same-result  The result equals that of those steps, which then have no finding (Z1 of
@@ -21,13 +21,14 @@ import type { TextFacts } from "./zone-source.ts";
 
 interface AddonBuild {
   readonly built: BuiltZone;
-  /** Null for the wire form. The checkpoint at the start of the text is left out. */
+  /** Null for the wire form. The caller must add the checkpoint at offset 0 of the text. */
   readonly facts: TextFacts | null;
 }
 
 /** Returns null if the zone needs the steps of zone.ts. */
 export function buildWithAddon(job: ZoneJob, input: Uint8Array, form: Form): AddonBuild | null {
   const { apex, steered, aliases, verifiesZonemd, tableOctets, nowSecs, known } = job;
+  // The addon cannot steer, follow an ALIAS, verify a ZONEMD, or check signatures at `nowSecs`.
   const isPlain = steered.length === 0 && !aliases && !verifiesZonemd && nowSecs === undefined;
   if (!isPlain || tableOctets === undefined) return null;
   // The addon cannot be stopped, so the most that it may need has to be free.
@@ -41,7 +42,8 @@ export function buildWithAddon(job: ZoneJob, input: Uint8Array, form: Form): Add
   const views = viewsOf(pack);
   const header = readZoneHeader(views, SEGMENT_ALIGN);
   const { shardRefs, shardDigests: digests } = header;
-  // The shards move together, in place and behind the header. Those in force are left out.
+  // The result leaves out the shards that the table already has (their digests are `known`). The
+  // others are moved up to close the gaps: shard i then lies from `at[i]` to `at[i + 1]`, or is empty.
   const start = shardRefs[0]!;
   const at = new Uint32Array(shardRefs.length + 1);
   for (const [i, ref] of shardRefs.entries()) {

@@ -162,7 +162,7 @@ async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: B
   const takeResults = (results: readonly ZoneResult[]): void => {
     if (state.isClosed) return;
     growLater(pool);
-    // The thread's next zone begins now.
+    // The thread's next zone begins now. Before its first zone it sends an empty list.
     run.begunAt = performance.now();
     // The results come in the order of the jobs.
     for (const result of results) {

@@ -10,7 +10,7 @@
  * batch, and so do the two that turn out to have an error.
  *
  * Invariant
- *   errors-go-alone   A zone that a pack declines goes into a batch, so only batches report errors and have long zones.
+ *   errors-go-alone   A zone that a pack declines goes into a batch, so only batches report errors or compile slow zones.
  */
 
 import { listSetbacks } from "../../base/system/budget/setbacks.ts";
@@ -32,7 +32,7 @@ import { createEmptyPack, type PackedZones } from "./pack-zones.ts";
 import { THREADS } from "./pool.ts";
 
 export interface BuildOptions extends JobOptions, PackOptions {
-  /** Whether the job of this zone needs no settings beyond `common`. */
+  /** Whether the zone's job needs only the store and the table's size, as all zones of a pack do. */
   isCommon(zone: Zone): boolean;
 }
 
@@ -60,6 +60,7 @@ export class Batcher {
 
   /** Each build gets one result, perhaps before this returns. */
   build(builds: readonly Build[], options: BuildOptions): void {
+    // A `backlog` means that these builds are one part of a very large set.
     const isMany = options.backlog > 0 || builds.length >= PACK_ZONES_MIN;
     const chooseWay = ({ zone }: Build) => {
       if (this.#mayGather(zone)) return "gathered";
@@ -103,7 +104,8 @@ export class Batcher {
   }
 
   #mayGather(zone: ZoneToCompile): boolean {
-    if (zone.check === undefined || measureInput(zone) > GATHERED_SIZE_MAX) return false;
+    const isReceived = zone.check !== undefined;
+    if (!isReceived || measureInput(zone) > GATHERED_SIZE_MAX) return false;
     return this.#gathered.length > 0 || this.#state.pools.isBusy();
   }
 

@@ -24,7 +24,10 @@ const BATCH_OCTETS_MAX = 512 * 1024;
  */
 export const MANY_ZONES = BATCH_FILES_MAX;
 
-/** A change of more zones is not urgent. Each may take ten milliseconds to sign. */
+/**
+ * A change of up to this many zones is urgent: its jobs do not wait behind long ones. The limit is
+ * low, because each zone may take ten milliseconds to sign.
+ */
 export const URGENT_ZONES_MAX = 16;
 
 /** A pack is not worth its cost for fewer zones. */

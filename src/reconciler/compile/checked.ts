@@ -22,7 +22,7 @@ import type { CompiledZone, ZoneToCompile } from "./batches.ts";
 import type { ZoneJob } from "./zone-job.ts";
 import type { ZoneInForce } from "./zone-source.ts";
 
-/** The version is saved as soon as the check has passed. */
+/** An accepted version is saved right after its check, so its result is taken long before this. */
 const KEEP_MS = 10_000;
 
 export interface CheckedZones {
@@ -62,6 +62,7 @@ export function createCheckedZones(): CheckedZones {
       const cached = cache.get(zone.apex);
       if (cached === undefined) return null;
 
+      // The latest version is the saved one, unless saving has failed (`unsaved`).
       const stamp = zone.unsaved ? stampOfVersion(zone.unsaved) : readSavedStamp(zone.file);
       const checked = { settings: cached.zone, files: cached.result.files };
       const isUsable =

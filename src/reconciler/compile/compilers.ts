@@ -36,6 +36,7 @@ export interface Compilers {
   build(builds: readonly Build[], options: BuildOptions): void;
   /** Like `build`, for packable zones whose results are wanted as whole packs. */
   pack(zones: readonly Zone[], options: BuildOptions, onPack: OnPack): void;
+  /** Ends the build of a changed or removed zone once it has run for `afterMs`. Its result is then null. */
   interrupt(apex: string, afterMs: number): void;
   /** Compiles a map. The result is null if a later job for the same map has replaced this one. */
   map(job: MapJob): Promise<MapResult | null>;
@@ -47,8 +48,8 @@ export interface Compilers {
   retainMaps(wanted: ReadonlyMap<string, unknown>): void;
   /**
    * Puts changed rows of the store into the served version of a zone. The job reads the table, so
-   * the caller must hold the table until it ends. Rejects if a row is damaged, or the thread is
-   * lost.
+   * the caller must keep that memory from being reused until the job ends. Rejects if a row is
+   * damaged, or the thread is lost.
    */
   editRows(job: RowsJob, isUrgent: boolean): Promise<RowEdit | null>;
   /** Reads the table like `editRows`. Rejects if a key cannot sign, or a thread is lost. */

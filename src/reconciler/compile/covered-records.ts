@@ -2,7 +2,8 @@
 /**
  * Drops the records of a secondary zone that are replaced by the answers of steered names.
  *
- * In a zone file such a record is a mistake. A primary needs it for its other secondaries, which cannot steer.
+ * Example: www is steered here, and the primary sends `www A 192.0.2.1` for its other secondaries,
+ * which cannot steer. In a zone file that would be a mistake; here the record is "covered".
  * The saved version keeps the record, so it is served again when the steering ends.
  */
 import { listSuspectSteeredOwners } from "../../dns/zone/check-steered.ts";
@@ -36,7 +37,8 @@ export function dropCoveredRecords(indexed: IndexedZone, steered: SteeredIndex):
     const id = index.find(name, 0, name.length);
     if (id < 0) continue;
 
-    const types = steered.kinds[steered.kindOf[owner]!]!.flatMap((row) => row.types);
+    const policiesOfName = steered.kinds[steered.kindOf[owner]!]!;
+    const types = policiesOfName.flatMap((policy) => policy.types);
     for (const record of index.order.subarray(index.start[id], index.start[id + 1])) {
       if (isCoveredBySteering(types, recordType(zone, record))) covered.add(record);
     }

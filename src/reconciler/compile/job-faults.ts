@@ -11,6 +11,10 @@ export function isFault<T extends object>(result: T | Fault): result is Fault {
   return "key" in result;
 }
 
+/**
+ * The memory budget refuses a job that needs too much ("shortage"), has waited too long for other
+ * work ("busy"), or was running at two failures of the server ("set-aside").
+ */
 export function compilerFault(file: string, error: Error): Fault {
   const keys = {
     shortage: "MEMORY_SHORT",

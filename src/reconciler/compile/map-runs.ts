@@ -34,6 +34,7 @@ export async function runMap(
   const timer = setTimeout(() => abort.abort(), 3 * jobMs);
   // All changes of steering wait for the map, so it is urgent.
   const task = { isUrgent: true, signal: abort.signal };
+  // With `keeps`, the job saves each good list as the fallback for a later bad one (lists.ts).
   const compiling = compileMap(pools, { ...job, keeps: true }, task);
   const result = await compiling.catch((error: Error) => {
     const faults = [compilerFault(id, error)];
@@ -67,6 +68,7 @@ async function compileMap(
   });
 }
 
+/** Describes the job for the memory budget, which tells versions of the map apart by `input`. */
 function describeMap(job: MapJob): Task {
   const files = stampMapFiles(job);
   const input = hash("sha1", JSON.stringify([job.map, files]));

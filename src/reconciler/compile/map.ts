@@ -98,6 +98,7 @@ export function compileMap(job: MapJob): MapResult {
 /** The built-in database comes already folded, which saves the work for a map that adds nothing. Null after an error. */
 function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const { map } = job;
+  // A built-in map has a `cityFile` only while another file is tried in place of its download.
   const isBuiltin = map.isBuiltin && map.cityFile === "";
   const geoFile = isBuiltin ? chooseBuiltinDatabase(map) : map.cityFile || map.countryFile;
   // An updated copy of the built-in database may be downloaded later. Its path is watched even

@@ -39,7 +39,7 @@ interface LargePack {
   readonly facts: TextFacts | null;
 }
 
-/** The addon's bound for the size of a zone may be this multiple of its input, plus HEAD_ROOM. */
+/** The output buffer of `packLarge` has this multiple of the input's size, plus HEAD_ROOM. */
 const GROWTH = { wire: 7, text: 10 };
 const HEAD_ROOM = 8192;
 /** Offsets in a pack have 32 bits. */
@@ -58,7 +58,9 @@ export function loadNativeZones(): NativeZones | null {
 export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
   const compiler = new ZoneCompiler();
   const { zoneSizeMax } = ZoneCompiler;
-  // Shared with the addon: the write offset, and a second result of some methods.
+  // Word 0 is the write offset, which the addon advances unless it declines the zone. In word 1
+  // `compileFile` returns 1 if the file ends with a newline, and `compileLarge` the size of the
+  // `TextFacts` behind the zone, or 0 if they did not fit.
   const cursor = new Uint32Array(2);
   const begin = (w: Writer): void => {
     reserve(w, zoneSizeMax);

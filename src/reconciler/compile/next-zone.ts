@@ -51,8 +51,9 @@ export interface NextZoneReview extends RecordHarms {
 }
 
 export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
+  /** The apexes of this server's zones directly below this one, after the change. */
   readonly children: readonly string[];
-  /** Null unless validators accept the served version. */
+  /** Set if validators accept the served version. A file that they would reject is then refused. */
   readonly valid?: ValidVersion | null;
 }
 
@@ -148,7 +149,7 @@ export function reviewNextZone(
   return { ...result, ...found, harms: [...found.harms, ...hidden.harms()] };
 }
 
-/** A review yields so that its caller can pause. No other work waits for this thread, so it never does. */
+/** Runs a review without pausing where it yields, since no other work waits for this thread. */
 function runToEnd<T>(work: Generator<void, T>): T {
   let step = work.next();
   while (!step.done) step = work.next();

@@ -63,6 +63,7 @@ export function reportPackedZones(builds: readonly Build[], packed: PackedZones)
   for (let i = 0; i < builds.length; i += 1) {
     const { zone, done } = builds[i]!;
     const extras = more.get(i);
+    // A pack ignores `strict`, so a strict zone with warnings is judged by a job of its own.
     const mayBeRefused = zone.strict === true && (extras?.faults.length ?? 0) > 0;
     const hasNoResult = at[i] === at[i + 1] && extras?.built === undefined;
     if (mayBeRefused || hasNoResult) {

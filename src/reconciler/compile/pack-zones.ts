@@ -11,7 +11,8 @@
  *   P2  A zone that has an error, includes other files, or may take long is not packed. The caller
  *       compiles it by itself, and gets the reason then.
  *   P3  A zone with ALIAS records has policies, which only the table can number. It is returned in
- *       `more` instead of the buffer. So is one with a ZONEMD, which may have to be made anew.
+ *       `more` instead of the buffer. So is one with a ZONEMD, whose digest the signer may have to
+ *       compute again.
  */
 
 import { SEGMENT_SIZE, ZONE_DENIALS, ZONE_SHARDS } from "../../base/layout/gen/table.ts";
@@ -38,7 +39,7 @@ import { readStoredTexts, type StoredText } from "./stored-texts.ts";
 import { compileQuick, type ZoneResult } from "./zone.ts";
 import { QUICK_SIZE_MAX } from "./zone-job.ts";
 
-/** Zones that are not steered, strict or updatable. */
+/** Zones without steered names. The job ignores `strict`, and only a zone with rows gets a basis. */
 export interface PackJob {
   /** In text form with a trailing dot. */
   readonly apexes: readonly string[];

@@ -191,6 +191,7 @@ export function runInPool<T>(
   return runStoppable(orderComparison(subject), ({ signal }) => pool.run(job, { name, signal }));
 }
 
+/** Keeps one thread alive until `restPool`. A large task may use all threads. */
 export function wakePool(pool: Piscina, isLarge = false): void {
   pool.options.minThreads = 1;
   if (isLarge) growPool(pool);
@@ -230,6 +231,7 @@ export function callHelper(
 
 const growTimers = new WeakMap<Piscina, NodeJS.Timeout>();
 
+/** Restarts the wait of GROW_AFTER_MS. Called with each result, so the pool grows only if it stalls. */
 export function growLater(pool: Piscina): void {
   clearTimeout(growTimers.get(pool));
   if (pool.queueSize === 0) return;

@@ -75,6 +75,7 @@ function compareStores(
   reader: StoreReader,
 ): ReplacedRows {
   const { stateFolder, revision, zone } = job;
+  // With `updatable` the result has a basis even if the cluster has no rows of the zone.
   const read = readChangedZone({ ...zone, updatable: true, store: { stateFolder, revision } });
   const { zone: present, basis } = read;
   if (present === null) throw new Error(`${zone.apex}: ${mainFault(read.faults)?.detail}`);
@@ -115,7 +116,7 @@ function mergeOldRows(
   { apex, present, isSigned }: ServedZone,
 ): { candidates: Candidate[]; lost: RRsetRow[] } {
   const scope = zoneScope(apex);
-  // The old store has entries of a cluster's log, so the cluster may have seen its rows.
+  // Above position 0 the old store has applied a cluster's log, so the cluster may know its rows.
   const hasCommonPast = oldStore.head().position > 0;
   const lost: RRsetRow[] = [];
   const candidates: Candidate[] = [];
@@ -133,6 +134,8 @@ function mergeOldRows(
     const merged = isUnmergeable
       ? null
       : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] });
+    // The new row needs the RRset of the cluster's file as its base. The cluster's row has that
+    // base; without such a row, the served RRset is the file's.
     const { base, baseTtl } = clusterRow?.value
       ? decodeRRset({ ...clusterRow, value: clusterRow.value })
       : describeBase(served);

@@ -37,6 +37,7 @@ export interface RevisionSource {
   readonly tree: Tree;
   read(digest: FileDigest): Promise<Uint8Array>;
   readonly scratch: ReturnType<typeof createScratch>;
+  /** The subfolder of `scratch` that gets the files of this revision, such as "next". */
   readonly name: string;
 }
 

@@ -131,7 +131,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   const missing = new Set<FileDigest>();
   const source = openNextRevision(stateFolder, changes, missing);
   const reader = openStoreReader(stateFolder);
-  // The first call creates the folder.
+  // These are functions, so that the scratch folder is created only when a zone needs it.
   const folderOfCopy = () => source.scratch.pathOf(source.name);
   const boundsOfCopy = () => ({ ...job.bounds, folder: folderOfCopy() });
   const result = createEmptyRevisionZones();

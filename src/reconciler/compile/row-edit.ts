@@ -84,6 +84,7 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
   const serialRowValue = rows.get(SERIAL_KEY)?.value;
   const serial = serialRowValue ? decodeCounter(serialRowValue) : basis.serial;
   if (sets === null) return null;
+  // An edit must not lower the served serial, so the full compilation chooses it then.
   const isServedSerialAhead = serialNewer(header.serial, serial);
   if (isServedSerialAhead) return null;
   if (sets.some((set) => concernsAlias(inForce, set))) return null;
@@ -143,6 +144,7 @@ function listChangedRRsets(
   rows: ReadonlyMap<string, Row>,
 ): RRset[] | null {
   const fileRow = rows.get(FILE_KEY);
+  // Each change of an RRset also writes the `serial` row.
   const isOrdinaryChange = rebase === undefined && rows.has(SERIAL_KEY);
   if (fileRow === undefined && !isOrdinaryChange) return null;
   if (fileRow && !namesFile(fileRow, file)) return null;

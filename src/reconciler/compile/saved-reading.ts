@@ -25,7 +25,7 @@ export function allocateWire(size: number): Uint8Array {
     : new Uint8Array(new SharedArrayBuffer(size));
 }
 
-/** Returns the version, and adds its stamp to `files`. */
+/** Returns the version, and adds its stamp to `files`: "" if it is missing or unreadable. */
 export function readVersion({ file, received }: ZoneJob, files: FileStamp[]): ZoneVersion | Fault {
   const version = received ?? readSaved(file);
   files.push({ file, stamp: isFault(version) ? "" : stampOfVersion(version) });
@@ -49,7 +49,10 @@ export function createUnreceivedFault(file: string): Fault {
   return fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, "it has not been transferred yet");
 }
 
-/** Returns the records, or their text if the scanner has to judge some of them. */
+/**
+ * Returns the records. If one is outside the zone or has invalid data, it returns all as the text
+ * of a zone file instead, so that the scanner reports that record as it would in a file.
+ */
 export function decodeVersion(
   { wire }: ZoneVersion,
   { apex, file, sizeMax }: { apex: Uint8Array; file: string; sizeMax: number },

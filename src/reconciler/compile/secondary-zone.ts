@@ -32,6 +32,7 @@ export function compileUnreceived(zone: ZoneToCompile): CompiledZone | null {
   return { apex, built: null, faults, files: [{ file, stamp: "" }] };
 }
 
+/** False if the saved zones cannot be read, so that a job reports that error. */
 function isMissing(file: string): boolean {
   try {
     return findSavedZone(file) === null;
@@ -54,11 +55,13 @@ export class PackBuilder {
   add(zone: WantedZone, version: ZoneVersion, tableOctets: number): boolean {
     if (zone.steered || verifiesZonemd(zone) || version.wire.length > QUICK_SIZE_MAX) return false;
     const native = loadNativeZones();
+    // The addon accepts zones up to `zoneSizeMax`, which a smaller table might have to refuse.
     if (native === null || native.zoneSizeMax > tableOctets) return false;
 
     const { apex, file } = zone;
     this.#writer ??= createWriter();
     const writer = this.#writer;
+    // Offset 0 is not used for a segment.
     if (writer.at === 0) skip(writer, SEGMENT_ALIGN);
     const { at } = writer;
     if (!native.putWire(writer, apex, version.wire)) return false;
@@ -89,7 +92,7 @@ export function readPack({ octets, zones }: ReceivedPack): Map<string, CompiledZ
   return results;
 }
 
-/** The transfer thread may have had older settings of the zone. */
+/** Whether a result from a pack suits the zone's present settings. The transfer thread may have had older ones. */
 export function fitsPacked(zone: Zone, { files }: CompiledZone): boolean {
   const isPlain = zone.steered.length === 0 && !zone.aliases && !verifiesZonemd(zone);
   return isPlain && isSecondary(zone) && zone.file === files[0]!.file;

@@ -17,7 +17,7 @@ import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { isFault } from "./job-faults.ts";
 import { type DoPart, doParts, type WorkLink } from "./shared-work.ts";
 
-/** Plain data that can be sent to any thread. The caller must hold the table until the job ends. */
+/** Plain data that can be sent to any thread. The table's memory must not be reused until the job ends. */
 export interface SignJob extends SignInput {
   readonly privateKeys: PrivateKeys;
 }

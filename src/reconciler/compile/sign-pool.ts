@@ -32,7 +32,9 @@ export interface SignTask {
 export interface SignAnswer {
   readonly zone: BuiltZone | null;
   readonly faults: readonly Fault[];
+  /** What the zone was signed with. */
   readonly facts?: SignedFacts;
+  /** The number of new signatures; the others were reused. */
   readonly made?: number;
 }
 

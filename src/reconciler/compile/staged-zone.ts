@@ -38,7 +38,8 @@ export function compareStagedZone({
   const { zone, faults } = readChangedZone({ ...job, store: { stateFolder } });
   const added = new Map<string, readonly number[]>();
   const error = faults.find((fault) => refusesZone(fault, strict));
-  if (zone === null || error || served.root === 0) return { added, error: error?.detail };
+  const hasTable = served.root !== 0;
+  if (zone === null || error || !hasTable) return { added, error: error?.detail };
 
   const { value, index } = zone;
   const before = sourceZone(served.views, served.root, value.apex);
@@ -48,6 +49,7 @@ export function compareStagedZone({
     if (types.length > 0) added.set(nameToText(owner), types);
   };
 
+  // A signed file takes no change by API at all, and the RRSIG at its apex shows that to the caller.
   if (isSignedFile(zone)) noteAddedTypes(value.apex);
   else for (let i = 0; i < index.ownerCount; i += 1) noteAddedTypes(ownerName(value, index, i));
   return { added };

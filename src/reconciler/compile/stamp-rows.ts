@@ -8,13 +8,15 @@ import { SortedKeys } from "../../base/common/sorted-keys.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { FileStamp } from "./stamps.ts";
 
-/** Such zones, of one pack or of a part of the saved table. Each column has an entry for each zone. */
+/** The zones of one pack, or of a part of the saved table. Each array has an entry for each zone. */
 export interface ZoneColumns {
   readonly zones: readonly Zone[];
   readonly stamps: readonly string[];
+  /** Whether the zone's file ends with a newline. */
   readonly endsLine: readonly boolean[];
   /** 53 bits of the digest of the zone's header. */
   readonly digests: readonly number[];
+  /** The number of names in the zone. */
   readonly owners: readonly number[];
 }
 
@@ -26,7 +28,7 @@ export class StampRows extends SortedKeys {
   readonly #stamps: (string | undefined)[];
   readonly #endsLine: Uint8Array;
 
-  /** All rows begin with the stamp `first`, or with none. */
+  /** `keys` are apexes or paths. All rows begin with the stamp `first`, such as "awaited", or with none. */
   constructor(keys: readonly string[] = [], first?: string) {
     super(keys);
     this.size = first === undefined ? 0 : keys.length;
@@ -34,7 +36,7 @@ export class StampRows extends SortedKeys {
     this.#endsLine = new Uint8Array(keys.length).fill(1);
   }
 
-  /** Here and below, `row` may be the -1 of `rowOf`. */
+  /** Here, in `at` and in `clear`, `row` may be -1, which `rowOf` returns for an unknown key. */
   stampAt(row: number): string | undefined {
     return row < 0 ? undefined : this.#stamps[row];
   }
@@ -56,7 +58,7 @@ export class StampRows extends SortedKeys {
     this.#stamps[row] = undefined;
   }
 
-  /** The rows that have a stamp. They may change meanwhile. */
+  /** The rows that have a stamp. The caller may put and clear rows while it iterates. */
   *rows(): Generator<number> {
     for (let row = 0; row < this.keys.length; row += 1)
       if (this.#stamps[row] !== undefined) yield row;

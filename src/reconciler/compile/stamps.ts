@@ -15,6 +15,7 @@ export const MANY_FILES = 32;
  */
 export function readFileStamps(files: readonly string[]): string[] {
   const nativeStamps = files.length < MANY_FILES ? undefined : currentAddon()?.stampFiles(files);
+  // The addon gives "" for a path that it cannot examine, such as that of a saved secondary.
   return files.map((file, i) => nativeStamps?.[i] || readZoneStamp(file));
 }
 
@@ -31,18 +32,25 @@ function readZoneStamp(file: string): string {
 export interface FileStamp {
   readonly file: string;
   readonly stamp: string;
-  /** Its last octet ended a line; missing if that was not checked. */
+  /**
+   * The file ended with a newline, so the watcher suspects a later version without one of being
+   * half written. Missing if that was not checked.
+   */
   readonly endsLine?: boolean | undefined;
 }
 
+/** Enough for any file below a terabyte. `parseInt` stops at the "-" after a shorter size. */
+const SIZE_DIGITS_MAX = 12;
+
 /**
- * The size of the file in octets; infinity for an empty stamp. A stamp is "mtime-size-ctime-inode".
+ * The size of the file in octets. A stamp is "mtime-size-ctime-inode". An empty one gives infinity,
+ * so that an unreadable file never counts as small.
  */
 export function sizeOfStamp(stamp: string): number {
   const sizeAt = stamp.indexOf("-") + 1;
   return sizeAt === 0
     ? Number.POSITIVE_INFINITY
-    : Number.parseInt(stamp.slice(sizeAt, sizeAt + 12), 10);
+    : Number.parseInt(stamp.slice(sizeAt, sizeAt + SIZE_DIGITS_MAX), 10);
 }
 
 export function inodeOf(stamp: string): string {

@@ -18,6 +18,7 @@ import type { SteeredName, SteeredNames, Steering } from "../../steering/resourc
 const ROOT_NAME = Uint8Array.of(0);
 const LINE_FEED = 0x0a;
 
+/** The "kind" of a name is the list of its policies, each with the numbers of the types that it answers. */
 export function steeredKind(steering: Steering): SteeredKind {
   return steering.map(({ types, policy, isFromApi }) => {
     return { types: types.map(typeNumber), policy, ...(isFromApi && { isFromApi }) };
@@ -56,6 +57,7 @@ export function buildIndexOfSteeredNames(names: SteeredNames, make?: MakeBuffer)
     for (const { keys, values, valueAt } of mapValues(names, steeredKind)) {
       text = Buffer.from(keys, "latin1");
       from = 0;
+      // `valueAt` has a character for each name, whose code is the index of its kind in `values`.
       for (let i = 0; i < valueAt.length; i += 1)
         add(writeNextName, values[valueAt.charCodeAt(i)]!);
     }

@@ -48,7 +48,7 @@ export interface SteeringEditor {
 
 interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
   readonly zone: Zone;
-  /** The digests of its shards. If rows have changed them since, `children` is outdated. */
+  /** The digests of its shards. If the table has others by now, the child counts are outdated. */
   readonly digests: Uint8Array;
   readonly children: Children;
 }
@@ -70,6 +70,7 @@ export function createSteeringEditor(): SteeringEditor {
 
       const { apex, built, basis, faults, files, recordCount, isAsReceived } = result;
       if (!built || built.ownerCount < OWNERS_MIN) return;
+      // A primary has a `basis`. A secondary `isAsReceived` if steering hides none of its records.
       const isEditable = (basis || isAsReceived) && faults.length === 0;
       if (!isEditable) return;
 
@@ -89,7 +90,8 @@ export function createSteeringEditor(): SteeringEditor {
     edit(zone, inForceNow, findSettledBasis) {
       const { apex } = zone;
       const last = kept.get(apex);
-      // A strict zone must be checked as a whole.
+      // A strict zone must be checked as a whole. The stamps show only the saved version of a
+      // secondary, so they would miss a later one that could not be saved.
       if (last === undefined || zone.strict || zone.unsaved !== undefined) return null;
 
       if (!differsOnlyInNames(last, zone)) return null;

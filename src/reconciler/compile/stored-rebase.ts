@@ -47,8 +47,9 @@ export function rebaseRows({ reader, scope, file, isFlushed, onMany }: RebaseInp
   const past = readZonePast(reader, scope, file, onMany);
   // The rows are read twice, since there may be too many to hold.
   const readRows = () => readRRsetRows(reader, scope, onMany);
-  // Deleting a line that was copied from the API gives the same file as going back to the older file
-  // does. The author may have meant either, so a change that returns from the past gets a warning.
+  // Example: file B is A plus a record copied from the API. Deleting that line gives A again, which
+  // counts as a rollback, so the API's record returns. The author may have meant to delete it, and
+  // gets a warning. `upTo` is equal if both files come from the same export, or from none.
   const { isEdit, from, to } = past.step;
   const warnsOfReturns = !isEdit && from.upTo === to.upTo && !past.losesFile;
 
@@ -61,6 +62,8 @@ export function rebaseRows({ reader, scope, file, isFlushed, onMany }: RebaseInp
   let keepsRows = false;
   let writesRows = false;
   for (const { key, stored, row, lost, pastText } of mergeZoneRows(file, readRows(), past)) {
+    // `stored` is the row in the store, `row` the one to serve, and `lost` what the file overrides.
+    // `pastText` is undefined if the past stays, and null if it is deleted.
     if (row && !stored && warnsOfReturns) returned.push(rrsetText(row));
     if (lost) overridden.push(describeOverride(lost));
     // A flush changes the pasts that exist, and begins none.

@@ -104,6 +104,7 @@ export function overlayRows(
     const head = peekRows(job, file.apex);
     const scope = zoneScope(file.apex);
     const fileSerial = readFileSerial(file) ?? head.serial;
+    // `head.file` names the file that the rows belong to, and is null for a zone without rows.
     const isFileChanged = head.file !== null && head.file.digest !== file.digest;
 
     const revisionFault = isFileChanged ? refuseEarlierFile(job, head, file.apex) : null;
@@ -125,6 +126,7 @@ export function overlayRows(
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
     const rebase: Rebase = { fileSerial, ...writes };
+    // With the same file, the store still needs a write if `floor` has raised the serial.
     const needsWrite = isFileChanged || (counter ?? fileSerial) !== serial;
     return { value, index, overridden, warnings, basis: needsWrite ? { ...basis, rebase } : basis };
   });
@@ -146,6 +148,7 @@ function mergeWithFile(
   file: OverlayInput,
   onMany: () => void,
 ): Rebased {
+  // A flush writes the served zone into its file, and first notes the digest of that in `flushed`.
   const isFlushed = head.file?.flushed === file.digest;
   const changedFile = { ...file, isUnexported: createUnexportedTest(file.steered) };
   return rebaseRows({ reader, scope: zoneScope(file.apex), file: changedFile, isFlushed, onMany });

@@ -34,7 +34,8 @@ export function readStoredTexts(
   const reader = getSharedStoreReader(stateFolder);
   const scopes = apexes.map((apex) => zoneScope(apex));
   return reader.consistently(() => {
-    // With a serial floor the serial needs the care of stored-rows.ts, so no zone gets a text.
+    // A `floor` may raise the serial above the stored one. Only stored-rows.ts does that, so no zone
+    // gets a text then.
     const fileless = floor === undefined ? [...files.keys()].filter((i) => files[i] === "") : [];
     const limits = { rows: ROWS_MAX, size: QUICK_SIZE_MAX };
     // A dump has the rows of one zone, each as a line "<key> <version> <value in hex>". It is null
@@ -64,7 +65,8 @@ export function readStoredTexts(
 
 /**
  * Matches the dump of a zone's rows (src/state/store/zone-rows.ts), in the order of their keys:
- * file, RRsets, serial, history.
+ * file, RRsets, serial, and rows that only a merge reads. The groups are the version and value of
+ * `file`, the lines of the RRsets, and the version and value of `serial`.
  */
 const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:(?:staged|ttl) .*)?$/s;
 /**
@@ -124,6 +126,7 @@ function isWithoutFile(digits: string): boolean {
   return true;
 }
 
+/** Both are in hex. Replaces the first of the five numbers that end an SOA, and keeps the other four. */
 function withSerial(soa: string, serial: string): string {
   return soa.slice(0, -SOA_NUMBERS_SIZE) + serial + soa.slice(serial.length - SOA_NUMBERS_SIZE);
 }

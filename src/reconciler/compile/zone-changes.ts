@@ -26,7 +26,7 @@ interface Job {
 }
 
 export interface Changes {
-  /** The zone has rows, or gets its first ones for a raised serial. */
+  /** The zone has rows, or is served with a raised serial (`floor`), which will be its first row. */
   readonly hasRows: boolean;
   /**
    * The version of the store that last changed the zone (0 for none), and how often that store was

@@ -19,6 +19,7 @@ export function digestOfFiles(digests: readonly Uint8Array[]): string {
 export function digestOfZoneFile(zoneFile: string): string {
   const digests: Uint8Array[] = [];
   const addFile = (file: string, includers: readonly string[]): void => {
+    // The scanner refuses a zone with a cycle or too many files, so its digest does not matter.
     const isCycle = includers.includes(file);
     if (digests.length > FILES_MAX || isCycle) return;
     const octets = readRegular(file);

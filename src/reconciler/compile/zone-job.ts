@@ -38,7 +38,7 @@ export interface ZoneJob extends AliasJob {
   readonly store?: StoreJob | undefined;
   /** The zone may be changed at run time, so the result needs a `basis`. */
   readonly updatable?: boolean;
-  /** A longer text counts as slow. The default is QUICK_SIZE_MAX. Octets. */
+  /** With a longer text, `compileZone` calls `onSlow`. The default is QUICK_SIZE_MAX. Octets. */
   readonly quickSizeMax?: number;
   /** The signatures must be valid at this UNIX time. Without it, they are not checked. */
   readonly nowSecs?: number;

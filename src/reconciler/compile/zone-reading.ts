@@ -136,7 +136,7 @@ class ZoneFileReader {
     const size = sizeOf(path);
     if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
 
-    // A copy, because a text in shared memory is taken for one that a helper reads too.
+    // `slice` copies it out of shared memory, which later steps take as the sign of a large zone.
     let text: Uint8Array | Fault | undefined = job.octets?.slice();
     if (link !== null) text ??= this.#readForHelper(path);
     text ??= this.#read(path, (stats) => {
@@ -175,7 +175,10 @@ class ZoneFileReader {
   }
 }
 
-/** A file that has bounds must not reach the saved zones by its name. */
+/**
+ * Whether the records are a version of a secondary, received or saved, instead of a text. A primary
+ * with `bounds` must not read a saved zone, even if its path is written like that of one.
+ */
 function readsVersion({ file, received, octets, bounds, isSecondary }: ZoneJob): boolean {
   if (received !== undefined) return true;
   return octets === undefined && isSavedZonePath(file) && (isSecondary === true || !bounds);
@@ -216,7 +219,8 @@ function estimateDirectives(
     return fault("ZONE_TOO_LARGE", place, detail);
   }
 
-  // The text of the records is only a hint, since it may have comments. A sample decides.
+  // `generatedOctets` counts text, with its comments, and may be too high. So `findSizeFault`
+  // decides, by scanning a sample of the generated records.
   const sizeFault =
     generatedOctets > sizeMax ? findSizeFault(text, { apex, file: job.file, sizeMax }) : null;
   if (sizeFault !== null) return sizeFault;
@@ -227,7 +231,8 @@ function estimateDirectives(
     return { records, octets };
   }
 
-  // The operator may shorten any of the included files, so all of them are watched.
+  // The operator may shorten any of the included files, so all are watched, up to the most that a
+  // zone may have.
   const included = [...includedSizes.keys()].slice(0, FILES_MAX);
   files.push(...included.map((file) => ({ file, stamp: readFileStamp(file) })));
   const detail = `the file and its includes have ${text.length + octets} bytes, but the maximum is ${textMax}`;

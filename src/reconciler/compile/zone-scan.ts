@@ -57,7 +57,6 @@ function createEmptyScan(apex: Uint8Array, file: string, faults: readonly Fault[
   return { zone, faults, checkpoints: [], index: indexZone(zone) };
 }
 
-/** A zone that does not fit is scanned by one thread, which reports the line where it becomes too large. */
 function fitsTable(zone: ZoneValue, job: ZoneJob): boolean {
   return valueSize(zone) < zoneSizeMax(job);
 }
@@ -88,6 +87,7 @@ function scanInChunks({ job, apex, text }: Reading, link: WorkLink | null): Scan
   if (joined === null) return null;
 
   const { zone, checkpoints, hashes } = joined;
+  // Only a scan of the whole text can report the line at which the zone becomes too large.
   if (!fitsTable(zone, job)) return null;
   requireRoom(estimateBuild(measureScanned(zone)));
   return { zone, faults: [], checkpoints, index: indexZone(zone, sharedBuffer, hashes) };
@@ -114,6 +114,7 @@ function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean)
   const checkpoints = pushPieces(scanner, text, 0, text.length);
   const { value, faults } = scanner.end();
 
+  // `packZone` copies the records into shared memory, so that the helper can build shards of them.
   const zone = isShared ? packZone(value) : value;
   return { zone, faults, checkpoints, index: indexZone(zone, isShared ? sharedBuffer : undefined) };
 }

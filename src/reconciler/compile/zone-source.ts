@@ -36,7 +36,7 @@ export interface ZoneSource {
   /** Digests of the shards that it was compiled to. */
   readonly digests: Uint8Array;
   readonly steered: SteeredNames;
-  /** The keys of the owners that an edit must not touch: the zone's name servers. */
+  /** The keys of the owners that an edit must not touch: the name servers, which could lose their glue. */
   readonly fixed: ReadonlySet<string>;
   readonly children: Children;
 }

@@ -82,6 +82,7 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 
   const changes = findChanges(job, onSlow);
   if (isFault(changes)) {
+    // The file was not read, but the watcher needs its stamp to notice a change.
     if (!job.isFromStore)
       files.push({ file: job.file, stamp: readFileStamp(job.text ?? job.file) });
     return failWith([changes]);
@@ -132,7 +133,8 @@ function tryAddon(reading: Reading, changes: Changes): ZoneResult | null {
       : null;
   }
 
-  // Most short texts go to the addon in a pack.
+  // Most short texts go to the addon in a pack. A zone that has or may get rows (`needsDigest`)
+  // needs a basis, which the addon does not make.
   if (text.length <= QUICK_SIZE_MAX || changes.needsDigest) return null;
   const { built, facts } = buildWithAddon(job, text, "text") ?? {};
   if (!built || !facts) return null;
@@ -176,8 +178,10 @@ function createStrictFault(job: ZoneJob, faults: readonly Fault[]): Fault {
 export function estimateWrittenSize(built: BuiltZone | null): number {
   if (built === null) return 0;
   const resultSize = built.shards.at.at(-1)!;
-  if (!built.shards.verified) return resultSize;
+  const mayBeFullBuild = built.shards.verified;
+  if (!mayBeFullBuild) return resultSize;
 
-  // A full build has also written the unchanged shards, which the result leaves out.
+  // A full build has also written the unchanged shards, which the result leaves out. They are
+  // estimated from the number of names alone, without the fixed part of the estimate.
   return Math.max(resultSize, estimateShardOctets(0, built.ownerCount) - estimateShardOctets(0, 0));
 }
