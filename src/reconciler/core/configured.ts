@@ -44,7 +44,7 @@ function takeLaterState(core: ControlCore, event: Configured, steer: Steer): Con
   const hasNewSteering = change === "structure";
   if (hasNewSteering) {
     core.steeringDirty = true;
-    // The new steering may still contain the change that was refused.
+    // The new steering may still contain a zone or map that did not fit, which may now be left out.
     if (core.steeringRefusal.length > 0) core.hasSeveralChanges = true;
   }
   core.steeringRefusal = [];
@@ -63,6 +63,7 @@ function takeLaterState(core: ControlCore, event: Configured, steer: Steer): Con
  */
 function classifySteeringChange(core: ControlCore, state: DesiredState): Wanted["change"] {
   if (core.desired === state || isSameSteering(core.desired, state)) return [];
+  // Plans that are not published yet cannot be rewritten in place.
   if (core.steeringDirty) return "structure";
   return findRetimedPolicies(core, state) ?? "structure";
 }
@@ -85,6 +86,7 @@ function setDesiredState(
   return [];
 }
 
+/** `RULE_PARTS` are the parts that health and plans depend on, such as pools and policies. */
 function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean {
   return before.zones !== state.zones && RULE_PARTS.every((part) => before[part] === state[part]);
 }
@@ -93,6 +95,7 @@ function takeFirstState(core: ControlCore, event: Configured, steer: Steer): Con
   const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
   // Until now, `core.desired` has had no more than the steering of the saved table.
   const savedState = core.desired;
+  // The previous process has saved these for the planning: its steering, probe results and loads.
   const restored = { saved, earlier, recalled };
   const effects: ControlEffect[] = [
     ...steer({ kind: "wanted", now, state, ends, change: "structure", ...restored }),
@@ -101,7 +104,7 @@ function takeFirstState(core: ControlCore, event: Configured, steer: Steer): Con
   core.isConfigured = true;
   if (event.tableInForce) adoptSavedTable(core, event);
   core.steeringDirty = true;
-  // The files may have been edited many times while the server was stopped.
+  // The files may have been edited many times since the stop, so what does not fit may be left out.
   core.hasSeveralChanges = true;
   core.steeringRefusal = [];
 
@@ -110,6 +113,7 @@ function takeFirstState(core: ControlCore, event: Configured, steer: Steer): Con
 
   const isTableEmpty = event.apexesInForce?.size === 0;
   if (isTableEmpty) core.mayHaveUnwantedData = false;
+  // Until `hasStarted` is true, new steering waits for all zones that are being compiled.
   core.hasStarted = canReplaceZonesOneByOne(core, savedState, event);
   if (!core.hasStarted && hasServedZones(core)) tieCompilingZonesToSteering(core);
   for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);

@@ -153,6 +153,7 @@ function publishDelayedChanges(
 
 function onFilesChanged(core: ControlCore, event: FilesChanged): readonly ControlEffect[] {
   const configured = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
+  // A forwarded zone has nothing to compile.
   const zones = configured.filter(({ forward }) => forward === undefined);
   const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
 

@@ -74,7 +74,10 @@ export interface ZonesKnown {
   }[];
 }
 
-/** Like `ZonesKnown`, for many zones without faults. The arrays have one entry for each zone. */
+/**
+ * Like `ZonesKnown`, for many zones without faults. The arrays are columns with one row for each
+ * zone. These are not the rows of the store.
+ */
 export interface RowsKnown {
   readonly kind: "rows-known";
   readonly now: number;

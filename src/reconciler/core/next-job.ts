@@ -107,7 +107,7 @@ function chooseJob(
 ): Job | null {
   const { apex, blocked, rows } = work;
 
-  // A draft is signed before any other job begins (drafts-first).
+  // Each new draft sets `needsReview`, so it is signed before any other job begins (drafts-first).
   if (work.needsReview) return chooseSigningJob(core, work, record, facts);
   // The draft has had its review, and waits for keys or a retry. No other job may overtake it.
   if (work.draft !== null) return null;

@@ -165,21 +165,24 @@ function resolvePlainOrder(
 }
 
 /**
- * Whether the draft has a ZONEMD that may be that of other records, so that it is made anew. It is
- * kept only in a zone that is served as it was verified, received or signed elsewhere.
+ * Whether the draft has a ZONEMD that may not match its records, and must be computed anew: this
+ * server changes the records, or has not verified the digest of the file.
  */
 function hasDoubtfulZonemd({ apex, draft }: ZoneWork, zone: Zone, facts: SigningFacts): boolean {
   // No zone with a ZONEMD is packed (src/reconciler/compile/pack-zones.ts).
   if (draft === null || draft.built instanceof PackedZone) return false;
 
   const { built, hasRows } = draft;
+  // A zone that was signed elsewhere keeps its ZONEMD, since a new one would lack a signature.
   if (built.signed) return false;
 
+  // Records are changed by steering, by the API (`hasRows`), or by automatic SVCB hints (`hinted`).
   const isChangedHere = built.policies.length > 0 || (isPrimary(zone) && (hasRows || built.hinted));
   const isUnverifiedFile = isPrimary(zone) && !verifiesZonemd(zone);
   return (isChangedHere || isUnverifiedFile) && hasZonemd(built, () => facts.zoneOf(apex));
 }
 
+/** Whether an unsigned version would be the zone's first, or would replace a signed one. */
 function isNewlyUnsigned({ draft }: ZoneWork, record: ZoneRecord, served: ZoneInTable | null) {
   const servedHeader = findHeaderWithData(served);
   const latest = record.waiting ? unpackZone(record.waiting) : servedHeader;

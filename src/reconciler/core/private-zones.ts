@@ -26,24 +26,26 @@ export function noteChangedAccess(core: ControlCore, wanted: Iterable<Zone>): vo
 }
 
 /**
- * The zones whose `allowQuery` a publication must carry: its private zones, and those whose list
- * has changed.
+ * Lists the zones whose `allowQuery` a publication must carry: the private ones that get a new version
+ * (`put`) or a placeholder, which would otherwise be public, and all whose list has changed.
  */
 export function listAccess(
   core: ControlCore,
   put: readonly ZoneRecord[],
-  hold: readonly string[],
+  placeholders: readonly string[],
 ): PublishEffect["access"] {
+  // A retry passes the `put` of an earlier request, so the present settings are looked up by apex.
   const findZone = (apex: string): Zone[] => {
     const record = core.zones.get(apex);
     return record === undefined ? [] : [record.zone];
   };
   const isPrivate = ({ transfer }: Zone): boolean => findQueryRules(transfer) !== undefined;
 
-  // `put` may be from before a refusal, so its settings are looked up again.
+  // A start may load a million public zones in bulk. `individual` lists all other zones, so this
+  // test saves a million lookups of settings.
   const mayBePrivate = put
     .map(({ zone }) => zone.apex)
     .filter((apex) => core.zones.individual.has(apex));
-  const placed = [...mayBePrivate, ...hold].flatMap(findZone);
+  const placed = [...mayBePrivate, ...placeholders].flatMap(findZone);
   return [...placed.filter(isPrivate), ...core.changedAccess.values().flatMap(findZone)];
 }

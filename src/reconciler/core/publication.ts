@@ -71,6 +71,7 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
 
   const wait = findSteeringWait(core, now);
   if (wait?.endsBy === "compiler") {
+    // `independent` has the waiting zones that need not be published together with the steering.
     const publishable = core.zones.independent
       .values()
       .filter((zone) => needsNoNewSteering(core, zone));

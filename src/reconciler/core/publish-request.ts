@@ -78,6 +78,7 @@ function isLeftToParent(
   apex: string,
   publishedApexes: Pick<ZoneList, "has">,
 ): boolean {
+  // At a start, or if a zone is removed, the parent may not be the zone that has answered so far.
   if (!hasStarted || removed.size > 0 || zones.absent.size > LEFT_ZONES_MAX) return false;
 
   const { compiling, expired, phase } = zones.get(apex)!;

@@ -144,7 +144,8 @@ function findStartWait(core: ControlCore, facts: ReadinessFacts): Readiness | nu
 
 /**
  * Counts the primary zones that are not served because the store was lost. While it is away all
- * unserved ones count, and after its return only those that are about to be served.
+ * unserved ones count, and after its return only those that are about to be served. `unsettled` has
+ * every zone that is not served in its latest version.
  */
 function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): number {
   if (store === "kept") return 0;

@@ -63,7 +63,7 @@ export interface ServingView extends Jobs {
   awaitsVersion(apex: string): boolean;
   /**
    * The apexes of `leaving`, and of the secondary zones made by API that the table still lacks.
-   * Empty if more than `max` zones come or go.
+   * The reply to their deletion or creation waits for them. Empty if more than `max` zones come or go.
    */
   listAddedOrLeaving(max: number): string[];
   /** Decides whether a server that has a table is ready. */

@@ -38,7 +38,10 @@ export function retrySteering(
   return [...effects, ...publishUnsteered(core, now)];
 }
 
-/** The steering can be served with the version of the zone that is in force, or with its placeholder. */
+/**
+ * Whether the steering can go without the zone's new version. A zone that was changed together with
+ * it is left out only if the steering has other changes too, which must not wait for that zone.
+ */
 function isSeparable(core: ControlCore, { zone, isWithSteering }: ZoneRecord): boolean {
   return (!isWithSteering || core.hasSeveralChanges) && coversWanted(core, zone.apex);
 }
@@ -49,10 +52,12 @@ function isSeparable(core: ControlCore, { zone, isWithSteering }: ZoneRecord): b
  */
 function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): ControlEffect[] {
   const record = core.maps.get(id)!;
+  // A single change is refused as a whole, unless an earlier one has already left this map out.
   if (!core.hasSeveralChanges && !record.isSetAside) return [];
 
   const faults = [fault("TABLE_FULL", { file: "", line: 0, column: 0 }, `map ${id}: ${reason}`)];
   if (served !== null) {
+    // The table does not record whether distances follow the cables, so the map's settings supply that.
     const { isRouted } = record.source[0];
     const regions = served.regions.map((region) => (isRouted ? { ...region, isRouted } : region));
     core.maps.set(id, { ...record, built: served.built, regions, faults, isSetAside: true });
@@ -74,6 +79,7 @@ function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
 
     const servedPolicy = findResource(policies, id);
     const servedMap = findResource(maps, servedPolicy?.map ?? "");
+    // The steering of a saved table may be unknown. Its maps are then taken to have databases.
     return servedMap === undefined || hasDatabase(servedMap);
   });
 }

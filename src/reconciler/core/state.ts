@@ -97,7 +97,10 @@ export interface ZoneTable extends ZoneList {
   readonly unsettled: ZoneList;
   /** Zones whose record was replaced since the last call of `takeTouched`. */
   readonly touched: ZoneList;
-  /** All zones but the public ones that `finishZonesInBulk` has loaded, and that have not changed since. */
+  /**
+   * All zones but the public ones that a start has loaded in bulk (`finishZonesInBulk`), of which there
+   * may be a million. Such a zone joins this list when it changes.
+   */
   readonly individual: ZoneList;
 }
 
@@ -147,7 +150,7 @@ export interface ControlCore extends SteeringCore {
   readonly removed: Set<string>;
   /** Apexes whose `allowQuery` has changed since the last publication. */
   readonly changedAccess: Set<string>;
-  /** Counts the desired states that have changed such a list. */
+  /** Grows when an `allowQuery` changes, so that a restart does not trust the lists of the saved table. */
   accessChanges: number;
 
   /**
@@ -222,6 +225,7 @@ export function isAwaitingFirstTransfer(
   return zone !== undefined && lacksSavedVersion(zone, faults);
 }
 
+/** Whether the zone is a secondary whose only fault, if it has any, is that its saved copy cannot be read. */
 export function lacksSavedVersion({ transfer }: Zone, faults: readonly Fault[]): boolean {
   return transfer.primaries.length > 0 && faults.every(({ key }) => key === "FILE_UNREADABLE");
 }

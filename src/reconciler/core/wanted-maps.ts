@@ -99,6 +99,7 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
   return retry.length > 0 ? retry : noteResultAndPublish(core, event);
 }
 
+/** Returns milliseconds by region and POP, with keys such as `EU/DE fra`. */
 function indexLatencies({ regions, latencies }: MapCompiled): MapRecord["latencies"] {
   return new Map(latencies?.map(({ region, pop, ms }) => [`${regions[region]!.name} ${pop}`, ms]));
 }

@@ -69,7 +69,8 @@ export function applyZoneListChanges(
 function compilesTheSame(old: ZoneRecord, zone: Zone): boolean {
   if (!sameSettings(old.zone, zone)) return false;
 
-  // `dnssec` admits an unsigned file in the place of one that was signed elsewhere.
+  // An unsigned file that replaces a signed one is refused with ZONE_BOGUS. Setting `dnssec`, for
+  // example to `off`, allows it, so the file is compiled again.
   const gainsDnssec = old.zone.dnssec === undefined && zone.dnssec !== undefined;
   const mayAdmitFile = gainsDnssec && old.faults.some(({ key }) => key === "ZONE_BOGUS");
   return !mayAdmitFile;

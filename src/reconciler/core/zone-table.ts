@@ -268,7 +268,7 @@ export function finishZonesInBulk(
 
     block.owners[i] = owners[n]!;
     block.loadedAt[i] = now;
-    // The table gives a private zone another header than it has in its pack.
+    // A private zone stays INDIVIDUAL: private-zones.ts looks only there for `allowQuery` lists.
     const isPublic = findQueryRules(block.zones[i]!.transfer) === undefined;
     setBits(columns, row, isPublic ? newFlags & ~(TOUCHED | INDIVIDUAL) : newFlags);
     if (built !== undefined) putWaiting(block, i, built[n]!);
@@ -283,7 +283,8 @@ export function markBulkZoneInForce(table: ZoneTable, apex: string, version: Rea
   const block = columns.blocks[row >> BLOCK_BITS]!;
   const i = indexInBlock(row);
   const bits = block.bits[i]!;
-  if ((bits & (INDIVIDUAL | WAITING)) !== WAITING) return false;
+  const isWaitingBulkZone = (bits & (INDIVIDUAL | WAITING)) === WAITING;
+  if (!isWaitingBulkZone) return false;
 
   block.serials[i] = version.serial;
   const ended = WAITING | INDEPENDENT | WITH_STEERING | ABSENT | UNSETTLED | HAS_PLACEHOLDER;

@@ -49,16 +49,18 @@ export function beginAddressReview(served: Served, candidate: Candidate, names: 
     const repointed = reviewRepointed(records?.repointed ?? [], states, readHealth, nowMs);
     if (!steering) return { losses: [], harms: repointed };
 
+    const [stateBefore, stateAfter] = steering;
     const after: Answering = {
-      state: steering[1],
+      state: stateAfter,
       recordTypes,
       endOf: (owner) => records?.endOf?.(owner),
     };
     const compare = (options: { readonly followsChains: boolean }): string[] => {
-      const before = answerAsBefore(steering[0], former, options);
+      const before = answerAsBefore(stateBefore, former, options);
       return reviewAddresses(before, after, readHealth(), nowMs, options);
     };
     const losses = requestLosses ?? compare({ followsChains: false });
+    // Only the chains of `owners` are known. What is lost only when they are followed is a harm.
     const withChains = records && owners.length > 0 ? compare({ followsChains: true }) : [];
     const chainHarms = withChains.filter((line) => !losses.includes(line));
     return { losses, harms: [...repointed, ...chainHarms] };

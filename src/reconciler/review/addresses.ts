@@ -72,8 +72,8 @@ function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set
 
 /**
  * Returns a line for each loss of addresses. `findLostAddresses` judges the steered names, and asks
- * `answerOf` about a name that one of the two versions does not steer. Where records are unknown,
- * nothing counts as lost. `nowMs` is UNIX time.
+ * `answerOf` whether a name that one version does not steer has addresses there. Where records are
+ * unknown, that is false before and true after, so nothing counts as lost. `nowMs` is UNIX time.
  *
  * Example: a steered name becomes a CNAME to a name without addresses. That is a loss only with
  * `followsChains`. Without it, the end of a chain can dismiss a loss, but cannot add one.
@@ -119,8 +119,8 @@ function hasTypeForFamily({ state, recordTypes }: Answering, owner: string, fami
 }
 
 /**
- * Lists the names without records in either version that may no longer match a wildcard. Only the
- * end of its chain shows whether one did before: a name with records below it has existed already.
+ * Lists the names without records in either version that may no longer match a wildcard. One with
+ * records below it never did, which only `endOf` shows. So the list is used only with `followsChains`.
  */
 function listNewEmptyNames(before: Answering, after: Answering): Iterable<string> {
   const isEmpty = (name: string): boolean =>

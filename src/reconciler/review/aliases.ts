@@ -52,6 +52,7 @@ export function warnOfStrandedAliases(
   { ended, unserved, targets }: AliasEffects,
 ): string[] {
   const ownersByTarget = new Map<string, Set<string>>();
+  // The first round takes the names that lose their addresses (`ended`) or their zone (`unserved`).
   // The owners that one round finds are the lost targets of the next.
   let lost = new Set([...ended, ...unserved]);
   while (lost.size > 0) {
@@ -135,7 +136,7 @@ export function warnOfFailingAliases(
 ): string[] {
   const byTarget = Map.groupBy(statuses, ({ target }) => target);
   return [...targets].flatMap(([owner, target]) => {
-    // A target has one status for each address family.
+    // A target has one status for each address family, with a `policy` if this server steers it.
     const families = byTarget.get(target ?? "") ?? [];
     const isAnswered = families.some(
       ({ policy, regions }) =>

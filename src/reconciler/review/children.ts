@@ -21,6 +21,8 @@ import { servedZone, zoneNode } from "../../serving/table/zone-records.ts";
 
 /** The offset of the key tag in RRSIG RDATA (RFC 4034 §3.1). */
 const RRSIG_TAG_AT = 16;
+/** The offset of the digest type in DS RDATA (RFC 4034 §5.1). */
+const DS_DIGEST_TYPE_AT = 3;
 
 export interface Children {
   /** Whether this server has a zone of this name. */
@@ -45,13 +47,13 @@ export function createChildZoneView(
     has: (owner) => isInChild(owner, apex, isZone),
     isBogus(child, ds) {
       // Validators ignore the digests that they do not know (RFC 6840 §5.2).
-      const usableDs = ds.filter((rdata) => rdata[3]! in DS_HASHES);
+      const usableDs = ds.filter((rdata) => rdata[DS_DIGEST_TYPE_AT]! in DS_HASHES);
       const zone = usableDs.length > 0 && isZone(child) ? servedZone(views, root(), child) : null;
       const apexNode = zone && zoneNode(views, zone, child);
       if (!apexNode?.rrsets.has(Type.SOA)) return false;
 
       const matchesKey = (rdata: Uint8Array, key: Uint8Array): boolean =>
-        sameOctets(rdata, dsRdata(child, key, rdata[3] as DigestType, digest));
+        sameOctets(rdata, dsRdata(child, key, rdata[DS_DIGEST_TYPE_AT] as DigestType, digest));
       const signatures = apexNode.signatures.filter((set) => coveredBy(set) === Type.DNSKEY);
       const tags = signatures.flatMap(({ rdatas }) =>
         rdatas.map((rdata) => get16(rdata, RRSIG_TAG_AT)),

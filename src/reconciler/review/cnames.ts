@@ -25,13 +25,13 @@ export function findDanglingCnames(
   views: TableViews,
   root: number,
   apexes: Iterable<string>,
-  ended: ReadonlySet<string>,
+  lostTargets: ReadonlySet<string>,
   describeHarm = (target: string): string =>
     `all clients get no address, because the CNAME target ${target} has none left`,
 ): string[] {
   const ownersByTarget = new Map<string, string[]>();
   for (const cname of listCnames(views, root, apexes).take(STEPS_MAX)) {
-    if (cname !== null && ended.has(cname.target))
+    if (cname !== null && lostTargets.has(cname.target))
       getOrCompute(ownersByTarget, cname.target, () => []).push(cname.owner);
   }
 

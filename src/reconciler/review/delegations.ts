@@ -11,7 +11,7 @@ import type { Zone } from "../../steering/resource/types.ts";
 
 export type ChildZone = Pick<Zone, "apex" | "transfer">;
 
-/** Resolvers do not query a catalog zone. */
+/** Resolvers do not query a catalog zone, whether this server consumes it (`catalog`) or produces it. */
 export const needsDelegation = ({ transfer }: ChildZone): boolean =>
   !transfer.catalog && !transfer.isProduced;
 

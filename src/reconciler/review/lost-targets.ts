@@ -42,6 +42,7 @@ export function findLostTargets(
   const isSearched = (apex: string): boolean => !removed.has(apex) && isShown(apex);
 
   function warnOfAliases(recordTypes: RecordTypes, { aliases }: CandidateRecords): string[] {
+    // These are the effects of changed steering and removed zones. `aliases` has those of changed records.
     const effects: AliasEffects = {
       ended: listTargetsWithoutAddress(aliasTargets, recordTypes),
       unserved: new Set(aliasTargets.unserved),

@@ -54,6 +54,7 @@ export function readTypesInTable(
 ): NameTypes {
   if (zone === null) return NO_NAME;
   const shard = { views, ref: zone.shardRefs[ownerShard(zone, owner)]! };
+  // `zone.aliases` has the ids of all the zone's policies, but only if the zone has an ALIAS.
   return readTypes(shard, { apex: zone.apex, policies: zone.aliases }, owner);
 }
 

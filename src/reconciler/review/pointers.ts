@@ -123,6 +123,7 @@ function resolveAtNode(owner: Uint8Array, apex: Uint8Array, node: NameRecords): 
   const types = FAMILIES.filter((type) => records.includes(type));
   if (FAMILIES.some((type) => steered.includes(type)))
     return { types, steered: { apex: nameToText(apex), owner: nameToText(owner) } };
+  // ALIAS has a private type number, so its RDATA need not be a domain name.
   return target !== null && isAliasTarget(target) ? target : { types };
 }
 

@@ -83,7 +83,7 @@ const HARM_BY_TYPE: ReadonlyMap<number, string> = new Map([
   [Type.DNSKEY, "validators reject the zone while its parent has a DS"],
 ]);
 
-/** Whether one of these TXT records begins with the version of SPF (RFC 7208 §4.5). */
+/** Whether one of these TXT records begins with `v=spf1`, after its length octet (RFC 7208 §4.5). */
 export const hasSpf = (rdatas: readonly Uint8Array[] = []): boolean =>
   rdatas.some((rdata) => /^v=spf1$/i.test(String.fromCharCode(...rdata.subarray(1, 7))));
 
@@ -203,6 +203,7 @@ export class RecordReview {
   ): void {
     // A child zone answers for its own names, so there only the types of a delegation count.
     const removed = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
+    // For aliases.ts: a target of null means that the ALIAS is gone, and `ended` that no address is left.
     if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
     if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));

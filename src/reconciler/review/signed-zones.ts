@@ -20,6 +20,7 @@ export interface SignedZone {
   readonly children: readonly ChildZone[];
 }
 
+/** Whether the zone has a signing policy. Otherwise `dnssec` is "off" or absent. */
 export const isSigned = (zone: Zone | undefined): zone is Zone => typeof zone?.dnssec === "object";
 
 const CHECKED_TYPES: ReadonlySet<number> = new Set([
@@ -32,8 +33,9 @@ const CHECKED_TYPES: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Whether a change of records of this type may cause a finding about signing. ALIAS counts, because
- * it makes the target of an address hint steered.
+ * Whether a change of records of this type may cause a finding about signing: a missing delegation
+ * (NS), missing address hints (SVCB, HTTPS, or an ALIAS at their target), or a record that a signed
+ * zone does not serve as written (ZONEMD, REFLECT).
  */
 export const concernsSigning = ({ type }: { readonly type: number }): boolean =>
   CHECKED_TYPES.has(type);

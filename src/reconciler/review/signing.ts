@@ -42,7 +42,7 @@ export function findSigningFaults(
   return findings.map(([key, detail]) => fault(key, place, detail));
 }
 
-/** Opens the records of a zone in the table of `root`. */
+/** Opens a zone in the table of `root`, as it was before Azimuth signed it. Null if it has no data. */
 export function openServedSource(views: TableViews, root: number, apex: string): Source | null {
   const header = servedZone(views, root, nameFromText(apex)!);
   if (header === null) return null;

@@ -43,6 +43,7 @@ export function findValidVersion(
   if (ref === 0 || !isSignedAt(image.views, ref)) return null;
 
   const header = readZoneHeader(image.views, ref);
+  // Only a zone that Azimuth has signed has windows of signature validity.
   const isSignedHere = Boolean(header.signing?.facts.windows.length);
   const staysSignedHere = isSignedHere && typeof zone.dnssec === "object";
   if (staysSignedHere) return null;

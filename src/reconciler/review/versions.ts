@@ -82,6 +82,7 @@ function compareName(
   if (removedTypes.length > 0 && !isNewlySteered)
     review.noteRemovedTypes(owner, removedTypes, listTypes(after));
   if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
+  // The texts of a policy are not in the zone, so a steered TXT may still have the SPF record.
   if (!after.steered.includes(Type.TXT)) review.compareTexts(owner, before.txt, after.txt);
 
   const isNewlyDelegated = after.isDelegated && !before.isDelegated;
@@ -146,6 +147,7 @@ export function reviewBuilt(
     return shard ? readTypes(shard, oldPart, owner) : readAfter(owner);
   };
 
+  // Null marks an unchanged shard. One beyond the old number is undefined, and counts as changed.
   function* listOwnersOfChangedShards(): Generator<Iterable<Uint8Array>> {
     for (let i = 0; i < built.shards.digests.length / DIGEST_SIZE; i += 1)
       if (oldShards[i] !== null) yield listOwners(openNewShard(i), built.apex);

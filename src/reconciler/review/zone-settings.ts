@@ -129,7 +129,7 @@ export const endsTransfers = (old: Zone, zone: Zone): boolean =>
 function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (old === undefined) return [];
 
-  // The default list of a catalog is `allowTransfer`, whose changes have their own harms.
+  // A catalog without `allowQuery` is open to its `allowTransfer`, which `findTransferHarms` reviews.
   if (old.transfer.allowQuery === undefined && zone.transfer.allowQuery === undefined) return [];
 
   const [before, after] = [findQueryRules(old.transfer), findQueryRules(zone.transfer)];
@@ -159,6 +159,10 @@ function ruleText({ prefix, key, certificate }: AccessRule): string {
   return `${prefix ?? "any address"}${key === null ? "" : ` with the key ${key}`}${name}`;
 }
 
+/**
+ * `dnssec` is a signing policy, "off" or absent. `replacesSignatures` holds for a secondary that drops
+ * its primary's signatures, and signs with this server's keys.
+ */
 function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
   // Keys that are yet to be imported exist already, so they are assumed to match a DS.
