@@ -66,7 +66,7 @@ function openLatestVersion({ core, table }: AliasTracker, apex: string): LocalZo
   const hasServedData = inForce !== null && !isPlaceholder(inForce);
   if (waiting === null && !hasServedData) return null;
 
-  // The chain is followed in the unsigned form of the zone.
+  // The chain is followed in the unsigned form. A waiting version lacks its unchanged shards, which `inForce` has.
   const source = openSource(waiting?.signing?.source ?? waiting, inForce);
   return {
     policies: source.built.policies,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records which zones use which ALIAS records. aliases.ts resolves these entries in its method
- * `expand`, and its head defines the terms.
+ * Records which zones use which ALIAS records. `expand` of aliases.ts resolves these entries, and adds
+ * a hidden policy for each to the desired state.
  */
 
 import { type Alias, aliasOf, isHidden } from "../../base/common/alias-id.ts";
@@ -108,7 +108,8 @@ export function updateTouchedZones(tracker: AliasTracker): void {
       ...(record?.waiting?.policies ?? []),
     ];
 
-    // Only a zone that is served, or was made by API, waits for first lookups.
+    // While it waits for a first lookup, a served zone keeps its old answers, such as the A records that the ALIAS
+    // replaces. A zone of the API waits too. Any other is published at once, and its ALIAS gives SERVFAIL meanwhile.
     const mayWait = record !== undefined && (record.inForce || record.zone.isFromApi === true);
     setZonePolicyIds(tracker, apex, [...new Set(ids.filter(isHidden))], { mayWait });
     for (const entry of tracker.passing.get(apex) ?? []) entry.end = null;

@@ -3,9 +3,7 @@
  * Tracks the ALIAS records of all zones, in the table or waiting for publication, and adds their
  * hidden policies to the desired state. An ALIAS is served as a steered name whose policy is
  * generated, and hidden from the operator. The id of that policy encodes the record, so equal
- * records share one. The "chain" of an ALIAS is the path from its target through local zones to the
- * addresses. A target outside the local zones needs a "lookup" at a resolver. A server and the
- * commands that compile offline both use this file.
+ * records share one. A server and the commands that compile offline both use this file.
  *
  * Invariants
  *   L1  The state has a policy for each id that a zone in the table names.

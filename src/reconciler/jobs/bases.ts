@@ -25,7 +25,7 @@ export interface Bases {
    */
   readonly children: Map<string, Children>;
   readonly floors: SerialFloors;
-  /** Records the basis of a version that is about to wait for publication. Undefined if the zone has no rows. */
+  /** Records the basis of a version that is about to wait for publication. Undefined (no rows) drops both bases. */
   expect(apex: string, basis: ZoneBasis | undefined): void;
   /** Forgets and returns the basis of the waiting version, which is dropped in favour of the served one. */
   withdraw(apex: string): ZoneBasis | undefined;
@@ -55,6 +55,7 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
     waiting.delete(apex);
     if (basis.rebase !== undefined) unsettled.add(apex);
     else {
+      // Without a rebase, the store has the served serial.
       unsettled.delete(apex);
       floors.drop(apex);
     }

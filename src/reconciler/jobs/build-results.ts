@@ -74,6 +74,7 @@ export function takeBuildResult(
     const place = { file: zone.file, line: 0, column: 0 };
     return void deliver(null, [fault("ZONE_SIGNED_SERIAL", place, detail)]);
   }
+  // This result is dropped, and a full build follows with a serial above `usedSerial`.
   if (usedSerial !== null && parts.bases.floors.exceed(apex, usedSerial)) {
     work.isEditRefused = true;
     parts.queue.outdate([apex]);
@@ -100,19 +101,20 @@ function findSerialToExceed(
   { apex, files, basis }: CompiledZone,
   built: ReadyZone,
 ): number | null {
-  const { allowTransfer, isProduced } = zone.transfer;
-  if (allowTransfer.length === 0 || !hasOwnFile(zone) || isProduced) return null;
+  const { allowTransfer, isProduced: isOwnCatalog } = zone.transfer;
+  const mayHaveSecondaries = allowTransfer.length > 0;
+  if (!mayHaveSecondaries || !hasOwnFile(zone) || isOwnCatalog) return null;
   if (isInCluster(parts)) return null;
 
-  // With the same files only steering has changed, which src/features/alias/serials.ts follows.
-  // After a failed build, such as one during which a writer had a file open, they may be new.
+  // With the same files only steering has changed, and src/features/alias/serials.ts raises the serial for that.
+  // But `readBefore` may be of a failed build, as when a writer had a file open. Those files were never served.
   const readBefore = parts.filesRead.zones.get(apex);
   const hasFailed = hasError(parts.core.zones.get(apex)?.faults ?? []);
   if (readBefore !== undefined && sameFiles(readBefore, files) && !hasFailed) return null;
 
   const before = findPreviousVersion(parts.publisher.image, parts.core, apex);
   if (before === null || !lacksNewSerial(before, built)) return null;
-  // The store has a lower serial only after a restore, which chooses it.
+  // A serial that differs is lower here. If it comes from the store, a restore of a backup has chosen it, so it stays.
   const isRestored = typeof basis?.counter === "number" && built.serial !== before.serial;
   return isRestored && !unpackZone(built).signed ? null : before.serial;
 }
@@ -214,7 +216,7 @@ function noteResult(
 /** Reports the changes by API or UPDATE that a new file overrides. */
 function noteOverrides(parts: RowParts, result: CompiledZone, isGood: boolean): void {
   const { apex, basis, overridden } = result;
-  // The served file may be compiled again before the store has followed it.
+  // Until its rebase is stored, each build of the served file finds the same overrides. They are reported once.
   if (basis?.file === parts.bases.served.get(apex)?.file) return;
 
   logOverridden(parts.log, result);

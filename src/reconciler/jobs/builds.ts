@@ -65,7 +65,7 @@ export interface Builds {
   flush(isUrgent: boolean, backlog: number): void;
   /** Ends the running build of the zone once it has taken too long (repair-passes). */
   interrupt(work: Work): void;
-  /** By apex: results that the transfer thread has made, while the loop takes them in. */
+  /** By apex: secondaries that the transfer thread has compiled already. Set only during `loadSaved` of loop.ts. */
   packed: ReadonlyMap<string, CompiledZone> | null;
   /** By apex: the versions of secondaries that could not be saved. */
   readonly unsaved: Map<string, ZoneVersion>;
@@ -116,7 +116,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       // This build is the retry of a blocked zone, so no further one is due.
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
       const zone = findWantedZone(work);
-      // A large build may outlast the reload that has confirmed it.
+      // `azimuth reload --force` lifts the guard against lost names while it runs, and a large build may end later.
       const wasGuarded = guardsNames();
       // A null result means that a later change has interrupted the build.
       const done: Build["done"] = (result) => {
@@ -155,7 +155,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
   return builds;
 }
 
-/** Only a build checks all signatures, so a zone that validators accept is not edited. */
+/** Only a build checks the signatures in a file, so no edit is tried if a bogus file could replace a valid version. */
 function tryEdit(parts: RowParts, edits: Edits, zone: ZoneToCompile): CompiledZone | null {
   return findValidServedVersion(parts, zone) === null ? edits.ofFiles(zone) : null;
 }
@@ -177,7 +177,7 @@ function acceptResult(
   edits.keep(result, zone);
 
   const lostNames = guardsNames ? refuseLostNames(parts, zone, result) : null;
-  // An edit of steered names would take the refused file for the served one.
+  // `edits` has just kept the refused file. It must forget it, or its next edit would treat that file as served.
   if (lostNames !== null) edits.retain((apex) => apex !== work.apex);
   const bogus = findBogusRefusal(parts, zone, result);
   let refusal = bogus === null ? lostNames : bogus.fault;
@@ -217,7 +217,7 @@ function findBogusRefusal(parts: RowParts, zone: Zone, { built, faults }: Compil
 
   const next = unpackZone(built);
   const fault = refuseBogusFile(zone, valid, next.signed, faults);
-  // After a start, the findings of the served version are unknown until its file is read again.
+  // After a start, even a bogus zone of the saved table counts as valid. So a file that equals it is not refused.
   if (fault === null || isServedVersion(parts.table.zoneOf(zone.apex)!, next)) return null;
 
   const isEarly = faults.some(({ key }) => key === "ZONE_RRSIG_EARLY");
@@ -225,7 +225,7 @@ function findBogusRefusal(parts: RowParts, zone: Zone, { built, faults }: Compil
   return { fault, retryMs: isEarly ? Math.min(leftMs, EARLY_RETRY_MS) : leftMs };
 }
 
-/** The NSEC3 chain is not in the shards, which `isSourceOf` compares. */
+/** `isSourceOf` compares only the shards, so the NSEC3 chain, which lies outside them, is compared here. */
 function isServedVersion(served: ZoneInTable, next: BuiltZone): boolean {
   const chain = concat(next.denial.segments.map(({ digest }) => digest));
   return isSourceOf(served, next) && sameOctets(sourceOf(served.header).denialDigests, chain);

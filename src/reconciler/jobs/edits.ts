@@ -189,6 +189,7 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
       bases.expect(apex, basis);
       bases.children.set(apex, edit.children);
     } else if (work.rows !== null) {
+      // No further job is tried until the rows have a later version than `attempted`.
       work.rows.attempted = attempted;
       work.rows.failure = failure;
     }

@@ -122,7 +122,7 @@ async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
   const { id, built, regions, latencies, faults, files } = result;
 
   loop.last.compilations += 1;
-  // A map that is compiled without its unusable databases must still notice their repair.
+  // A job without the map's unusable databases has not read them. They stay watched, so that their repair is noticed.
   if (!isWithoutDatabases) {
     const readBefore = loop.filesRead.maps.get(id) ?? [];
     loop.filesRead.maps.set(id, files);
@@ -152,8 +152,10 @@ function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   const { core } = loop;
   const { remove, hold: placeholders, steering } = effect;
   const removedOrPut = [...remove, ...(core.publishing?.put.map(({ zone }) => zone.apex) ?? [])];
+  // With a `keep` list, the publication also removes every zone that is not in it.
   const dropsUnlistedZones = effect.keep !== null;
   if (remove.length > 0 || dropsUnlistedZones) forgetZones(loop, remove);
+  // A serial must be on disk before it is served, or a start after a crash could use it for other records.
   loop.bases.floors.save();
 
   const report = publishWithPlans(loop, effect);
@@ -164,6 +166,7 @@ function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   if (steering !== null && !report.unchanged) loop.adviser.published(core);
   const changed = [...removedOrPut, ...placeholders];
   loop.bases.published(changed);
+  // The tracker of ALIAS records reads the policies of these zones from the table, so none are passed.
   for (const apex of changed) loop.onZone?.(apex, []);
   // New steering concerns every zone with signed steered answers.
   loop.signing.published(

@@ -32,6 +32,7 @@ export interface FilesRead {
 export function createFilesRead(): FilesRead {
   /** By id. A single file, as nearly all zones have, is stored without an array. */
   const files = new Map<string, FileStamp | readonly FileStamp[]>();
+  /** The columns. A "row" here is the index of a zone in them, or -1, and no row of the store. */
   let rows = new StampRows();
   let zonesOfRows: readonly Zone[] = [];
   const readRow = (row: number): FileStamp | undefined => {
@@ -103,6 +104,7 @@ export function createFilesRead(): FilesRead {
   };
 }
 
+/** For "zones/example.org.zone" it is "example.org.". No such zone need exist. */
 const namesakeOf = (file: string): string => `${zoneOfFile(file)}.`;
 
 const toStampList = (stored: FileStamp | readonly FileStamp[]): readonly FileStamp[] =>

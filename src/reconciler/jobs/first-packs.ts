@@ -46,13 +46,15 @@ export function packFirstZones(
     loop.last.compilations += built.length;
     onPacked(columns, built);
     onOthers(declined);
-    return declined.length <= DECLINED_SHARE_MAX * pack.length;
+    const wantsMorePacks = declined.length <= DECLINED_SHARE_MAX * pack.length;
+    return wantsMorePacks;
   });
 }
 
 function isOrdinary({ signing }: LoopState, zone: Zone, options: BuildOptions): boolean {
   if (!hasOwnFile(zone) || generatesZonemd(zone) || !isPackable(zone, options)) return false;
   const order = signing.orderOf(zone);
+  // With `ifNewlyUnsigned` the parent may have a DS, so the queue must decide whether an unsigned version is served.
   return order.kind === "plain" && !order.ifNewlyUnsigned;
 }
 
@@ -62,6 +64,7 @@ function splitPack(
   packed: PackedZones,
   options: BuildOptions,
 ) {
+  // Zone i takes the octets from offsets[i] to offsets[i + 1]. `extras` has the findings and bases of those with any.
   const { at: offsets, more: extras } = packed;
   const views = viewsOf(packed.octets);
   const acceptedIndexes: number[] = [];
@@ -70,6 +73,7 @@ function splitPack(
     const isInBuffer = offsets[i] !== offsets[i + 1];
     const fitsColumns =
       isInBuffer && !extras.has(i) && ENDS_LINE[packed.endsLine[i]!] !== undefined;
+    // `isOrdinary` is asked again, since the zone may have got rows or keys during the job.
     const isAccepted = fitsColumns && isUntouched(loop, zone) && isOrdinary(loop, zone, options);
     if (isAccepted) acceptedIndexes.push(i);
     else declined.push(zone);

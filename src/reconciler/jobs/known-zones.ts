@@ -71,7 +71,10 @@ export function createKnownZones(
   let publicationsAtLastSave = 0;
   /** How many more entries may be appended to the file. If negative, the next save rewrites it. */
   let appendableCount = MUST_REWRITE;
-  /** The zones that `keep` has got. If one changes, its entry here no longer matches, and it gets another. */
+  /**
+   * The zones that the start has loaded in bulk. Each rewrite includes them as they were then. If one has changed
+   * since, the next start finds that this entry does not match, and uses the zone's newer one.
+   */
   const columns: ZoneColumns[] = [];
   let programId: string | null = null;
   const getProgramId = (): string => (programId ??= identifyProgram(compilerEntry));
@@ -123,6 +126,7 @@ export function createKnownZones(
 
       // Draining the generator empties the list of touched zones.
       touched.forEach(() => {});
+      // `individual` has all zones but those that `columns` still describes.
       await rewriteFile(listEntries(core.zones.individual.values(), loop, image), core.zones.size);
     },
   };
@@ -250,6 +254,7 @@ function* listEntries(
   }
 }
 
+/** Each zone in columns has one file and no faults. `formatKey` reads only these two counts. */
 const ONE_FILE = { files: [{ file: "", stamp: "" }], faults: [] };
 
 function describeColumns({ zones, ...columns }: ZoneColumns): KnownColumns {

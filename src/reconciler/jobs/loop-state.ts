@@ -44,7 +44,7 @@ export interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transi
   readonly builds: Builds;
   readonly adviser: Adviser;
   readonly failover: Failover;
-  /** The listener of `watchZones`. */
+  /** Passes the policy ids of a new version to the tracker of ALIAS records. `Loop.watchZones` sets it. */
   onZone?: (apex: string, policies: readonly string[]) => void;
   /** The ids of the maps whose retry after a passing failure is scheduled. */
   readonly retriedMaps: Set<string>;
@@ -72,6 +72,7 @@ export interface UnchangedZones {
   keep(columns: ZoneColumns): void;
 }
 
+/** The forced states, such as drains, that apply to zone transfers: all, or in a cluster only the shared ones. */
 export function findFollowedStates({ core, revision }: LoopState): readonly ForcedState[] {
   return listFollowedStates(core.forced, revision?.() !== undefined);
 }

@@ -144,13 +144,14 @@ async function checkReceived({ queue }: LoopState, zone: Zone, version: ZoneVers
 function loadSaved(loop: LoopState, apexes: readonly string[], pack?: ReceivedPack): void {
   const { core, builds, signing } = loop;
   loop.feed({ kind: "files-changed", now: loop.now(), zones: apexes, maps: [] });
-  // At a start all results wait for the first table, so the budget of memory has to limit them.
+  // `pack` has versions that the transfer thread has compiled already. A start ignores it: all results then stay in
+  // memory until the first table, and only ordinary builds wait for the memory budget.
   if (pack === undefined || !core.hasStarted) return;
 
   const results = readPack(pack);
   for (const [apex, result] of results) {
     const zone = core.zones.get(apex)?.zone;
-    // Signing a whole batch would take too long for one turn.
+    // `runNow` handles all these zones in one turn, so those that need signing are left to ordinary builds.
     const isQuick = zone && fitsPacked(zone, result) && signing.orderOf(zone).kind === "plain";
     if (!isQuick) results.delete(apex);
   }

@@ -28,10 +28,11 @@ export function refuseLostNames(
   const goneCount = total - built.ownerCount;
   if (!isMajority(goneCount, total)) return null;
 
-  // If unchanged files are served already, the API or the configuration has removed the names.
+  // Unchanged files that were refused last time are refused again. If they are served, it is the API or the
+  // configuration that has removed the names, which is allowed.
   const change = findChange(before, files);
-  const isUnserved = change === "none" && hasError(core.zones.get(apex)?.faults ?? []);
-  if (change !== "in-place" && !isUnserved) return null;
+  const wasRefusedBefore = change === "none" && hasError(core.zones.get(apex)?.faults ?? []);
+  if (change !== "in-place" && !wasRefusedBefore) return null;
 
   const detail = `${apex} would lose ${goneCount} of its ${total} names. ${HOW_TO_CONFIRM}`;
   return fault("ZONE_NAMES_REMOVED", { file, line: 0, column: 0 }, detail);
@@ -41,6 +42,7 @@ export const hasLostNames = ({ faults }: Pick<ZoneRecord, "faults">): boolean =>
   faults.some(({ key }) => key === "ZONE_NAMES_REMOVED");
 
 function findChange(before: readonly FileStamp[], after: readonly FileStamp[]) {
+  // The first file is the zone's own, and the others are its includes.
   if (before[0]?.file !== after[0]?.file) return "replaced";
 
   const stamps = new Map(before.map(({ file, stamp }) => [file, stamp]));

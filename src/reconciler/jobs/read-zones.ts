@@ -76,7 +76,7 @@ function acceptUnchangedZones(loop: LoopState, known: readonly UnchangedZone[]):
   loop.queue.wake(zones.map(({ apex }) => apex));
 }
 
-/** A steered zone does not fit: its digest depends on the steering, and is looked up for each save. */
+/** Columns keep the digest of a zone's header for all later saves. That of a steered zone changes with the steering. */
 function fitsColumns({ zone, files, basis, faults }: UnchangedZone): boolean {
   const hasOneFile = hasOwnFile(zone) && files.length === 1 && files[0]!.endsLine !== undefined;
   return hasOneFile && basis === undefined && faults.length === 0 && zone.steered.length === 0;
@@ -88,6 +88,7 @@ function acceptColumns(loop: LoopState, columns: ZoneColumns, built?: readonly R
   if (zones.length === 0) return;
   loop.filesRead.zones.setColumns(columns);
   loop.known?.keep(columns);
+  // "rows-known" is "zones-known" for zones in columns, and has nothing to do with the store.
   loop.feed({ kind: "rows-known", now: loop.now(), zones, owners, built });
   loop.queue.wake(zones.map(apexOf));
   // This may report changed files, so it comes last.

@@ -41,8 +41,8 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
   has(apex: string): boolean;
   any(): boolean;
   /**
-   * Whether any received zone is in the table, or comes from the configuration files. An unserved
-   * zone of the API does not affect a revision.
+   * Whether missing signed zones count as a failure of the revision. They do unless all received zones
+   * come from the API and are not served yet.
    */
   concernsRevision(): boolean;
   /** A signed version is in force, or waits. */

@@ -45,6 +45,7 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
   if (rows.length === 0) return;
   // Version 0 means that no row is served yet, so all are applied again.
   parts.bases.serve(apex, { ...basis, version: 0 });
+  // The rows may be marked as missed or attempted already, which would prevent the edit.
   parts.queue.want([apex], (work) => {
     work.rows = null;
   });

@@ -106,7 +106,7 @@ export function createSaver(
   let hurriesUntil = 0;
   // The table has changes that no save has begun to write.
   let isDirty = false;
-  /** The UNIX time of the last change, since which clients have got the table that is saved next. */
+  /** The UNIX time of the last change. The history of `azimuth explain --at` shows the table as in force from then. */
   let changedAtSecs = 0;
   let isClosed = false;
   let problem: string | null = null;

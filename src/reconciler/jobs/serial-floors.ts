@@ -24,7 +24,10 @@ export interface SerialFloors {
   get(apex: string): SerialFloor | undefined;
   /** Records the serial of a version that is about to be published. */
   note(apex: string, basis: ZoneBasis): void;
-  /** Makes the next build of the zone take a serial above this one. False if the last did so. */
+  /**
+   * Makes the next build of the zone take a serial above this one. False if that was requested
+   * already, so that the caller does not build again for ever.
+   */
   exceed(apex: string, serial: number): boolean;
   /** Drops the floor, because the store has the served serial. */
   drop(apex: string): void;
@@ -44,6 +47,7 @@ export function openSerialFloors(stateFolder: string): SerialFloors {
       isChanged = true;
     },
     exceed(apex, serial) {
+      // A build keeps the floor's serial only for the floor's file. No file has the digest UNKNOWN_FILE.
       const floor = loadFloors().get(apex);
       if (floor?.file === UNKNOWN_FILE && floor.serial === serial) return false;
       loadFloors().set(apex, { file: UNKNOWN_FILE, counter: null, serial });

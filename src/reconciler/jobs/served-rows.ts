@@ -50,8 +50,8 @@ export interface ServedRows {
   /** Zones that are served from another file than their rows belong to. */
   readonly unsettled: ReadonlySet<string>;
   /**
-   * Zones whose rebase is under way. Its last step reads a changed file, even after the zone has
-   * left `unsettled`. This file only provides the set.
+   * Zones whose rebase is being written to the store; its writer fills this set. A reload may wait for them, since a
+   * rebase can read the zone's file again even after the zone has left `unsettled`.
    */
   readonly rebasing: Set<string>;
   /** Zones that were not built, because their rows belong to a later revision. */
@@ -142,7 +142,10 @@ function findFirstUnservedVersion(parts: RowParts, apex: string): number {
 const findTableRefusal = ({ core }: RowParts, apex: string): string | null =>
   listZoneRefusalFaults(core, apex)[0]?.detail ?? null;
 
-/** Until a failed zone has its placeholder, clients get REFUSED or the answers of its parent. */
+/**
+ * Until a failed zone has its placeholder, clients get REFUSED or the answers of its parent, so the failure is not
+ * reported yet. After a refused publication (`core.refusal`), no placeholder is on its way.
+ */
 const awaitsPlaceholder = ({ core }: RowParts, apex: string): boolean =>
   core.zones.absent.has(apex) && core.needsPlaceholders && core.refusal.length === 0;
 

@@ -94,6 +94,7 @@ export function setFault(
  * later version or later steering is still not signed.
  */
 export function clearFault(parts: FaultParts, work: Work): boolean {
+  // `refused` is a desired state that the zone could not be signed for.
   const hasRefusedSteering = Boolean(work.signing?.refused);
   const isDraftDropped = work.blocked?.by === "signing";
   if (hasRefusedSteering || isDraftDropped) return false;

@@ -192,10 +192,11 @@ function takeFailure(state: SigningState, work: Work, job: Sign, faults: readonl
   const cause = mainFault(faults) ?? null;
 
   if (job.states.length > 1) {
-    // The job was for the steering in force and for the wanted one. The next leaves the latter out.
+    // The job was for the steering in force and for the wanted one, which comes last. The next leaves `refused` out.
     setFault(state, work, cause);
     trouble.refused = job.states.at(-1)!;
   } else if (job.of !== "draft") {
+    // The served or the waiting version could not be signed again. It stays as it is, and is retried after a pause.
     setFault(state, work, cause);
     trouble.notBefore = state.now() + RETRY_MS;
   } else {

@@ -87,6 +87,7 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
   const servedListeners: ((apex: string) => void)[] = [];
 
   const signedAtStart = new Set<string>();
+  // `versions` has, by policy id, the versions of that policy whose answers the zone has signatures for.
   for (const [apex, { versions }] of table.allSigned()) {
     const hasSteeredAnswers = Object.keys(versions).length > 0;
     if (hasSteeredAnswers) core.signedVersions.set(apex, versions);

@@ -76,7 +76,7 @@ const NO_OCTETS = new Uint8Array(0);
 /** The numbers by which the zone refers to policies are left out, as they change only the header. */
 function computeFingerprint({ views }: TableImage, zone: number): string {
   const { negativeSoa, shardDigests, denialDigests, signing } = readZoneHeader(views, zone);
-  // No job builds upon a placeholder.
+  // Only a placeholder lacks the SOA for negative answers. No job builds upon one, so it counts as a missing zone.
   const isPlaceholder = negativeSoa.length === 0;
   if (isPlaceholder) return "";
 
@@ -114,7 +114,7 @@ export function findPreviousVersion(
   if (waiting !== null) return { serial: waiting.serial, digests: shardDigestsOf(waiting) };
 
   const zone = sourceInTable(image, core, apex);
-  // A zone without data has no serial.
+  // A zone without a SOA is a placeholder, and has no serial.
   if (zone === null || zone.header.negativeSoa.length === 0) return null;
   return { serial: zone.header.serial, digests: zone.header.shardDigests };
 }

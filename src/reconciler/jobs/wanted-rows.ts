@@ -50,6 +50,7 @@ const LATEST_ROWS = 1000;
 /** The first version of the store. As a wanted or missed version, it stands for any rows. */
 const ANY_ROWS = 1;
 const NONE_MISSED = 0;
+/** `rows.attempted` is the version that the last build was made for, so that a failure is not repeated. */
 const NOT_ATTEMPTED = -1;
 
 /** Queues the zones whose rows have changed. With null, any row may have changed. */
@@ -82,6 +83,7 @@ function markRowsWanted(work: Work, version: number, missed: number): ChangedRow
   const { rows } = work;
   rows.version = Math.max(rows.version, version);
   rows.missed = Math.max(rows.missed, missed);
+  // Even if no job was left for the earlier rows, these may get one.
   rows.isExhausted = false;
   return rows;
 }
@@ -247,7 +249,7 @@ export function hasCommonJob(parts: RowParts, { apex, isFromStore }: Zone): bool
   return (getsBasis || !isTracked(parts, apex)) && parts.bases.floors.get(apex) === undefined;
 }
 
-/** False only if the zone is certain to have no rows, and no deleted ones. */
+/** False only if the zone is certain to have no rows, and no deleted ones: its version in the store is 0. */
 export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
   return (
     isPrimary(zone) && !isStoreEmpty(parts) && tryReadZoneHead(parts, zone.apex)?.version !== 0

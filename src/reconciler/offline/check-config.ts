@@ -111,6 +111,7 @@ async function checkSignedZones(
   return { report, faults: [...faults, ...reviewSignedZones(compiled)] };
 }
 
+/** A map that is written with `database` (`isRouted`) does not count, since `check` would recommend that option. */
 function isCoarseMap({ isRouted, granularity, cityFile, countryFile }: GeoMap): boolean {
   return !isRouted && granularity === "country" && Boolean(cityFile || countryFile);
 }

@@ -23,9 +23,9 @@ import type { GeoMap } from "../../steering/resource/types.ts";
 import { sharedFileFaults } from "../reload/certificates.ts";
 
 /**
- * `namesRemoteServer` means that the environment names a server on another machine. Then a file
- * without the mark of a checkout counts as one too, unless it
- * configures a single server or one that runs on this machine.
+ * A checkout is marked by a line `# azimuth checkout: ...`. If the environment names a server on another machine
+ * (`namesRemoteServer`), a file without that line counts as one too, unless it configures a single server or one that
+ * has run on this machine.
  */
 export function isCheckout(config: string, namesRemoteServer: boolean): boolean {
   if (isCheckoutFile(config)) return true;
@@ -79,6 +79,7 @@ export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readon
   return faults.filter(({ place }) => present.has(place.file));
 }
 
+/** Lists the files, strategies and options that the configuration needs, and that cannot be checked here. */
 export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
   const { state, node } = loaded;
   const files = [...listSharedCredentialFiles(state), ...state.maps.flatMap(listMapFiles)];

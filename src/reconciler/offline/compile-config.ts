@@ -78,7 +78,10 @@ function refuseSignedZones({ node, state }: Loaded): void {
   throw Object.assign(new Error(text), { code: "ZONES_SIGNED" });
 }
 
-/** The table has only what the files have, and lacks the changes in a store. */
+/**
+ * Writes the voucher, a small file from which a start learns whether it may answer from the saved table at once.
+ * If there is a store, the table may lack changes by API, so the start must wait until those are served.
+ */
 function vouchForTable(loaded: Loaded): void {
   const folder = loaded.node.stateFolder;
   if (existsSync(join(folder, STORE_FILE))) markSavedTableBehind(folder);

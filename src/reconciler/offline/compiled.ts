@@ -48,7 +48,7 @@ export interface Compiled {
 export interface CompileOptions {
   /** The UNIX time at which scheduled periods are evaluated. The default is the present. */
   readonly atMs?: number | undefined;
-  /** Also loads the sections that the servers of a cluster share. */
+  /** Loads as a running server does: in a cluster, the sections of the revision replace those of the file. */
   readonly served?: boolean | undefined;
   /**
    * Compiles for servers on other machines, which check their own files. The local store is not
@@ -60,6 +60,7 @@ export interface CompileOptions {
    * steered names are compiled, because no others depend on a database.
    */
   readonly databases?: ReadonlyMap<string, string> | undefined;
+  /** For `azimuth check`: also checks the dates of signatures, and `strict` zones tolerate fewer warnings. */
   readonly isCheck?: boolean;
   /** Assumes that all probes pass. Otherwise, endpoints with probes count as not yet confirmed. */
   readonly allUp?: boolean;
@@ -80,6 +81,7 @@ export function compileAll(
   options: CompileOptions = {},
 ): { compiled: Compiled | null; faults: readonly Fault[] } {
   const { served = false, anywhere = false } = options;
+  // A checkout is a copy of a cluster's configuration, on a machine that may lack the servers' secrets.
   const isCheckout = anywhere || (!served && isCheckoutFile(config));
   // Bounds limit the files that a configuration may read. Those of a checkout are known before
   // loading. Those of a cluster's revision come from the loaded configuration. The operator's own
@@ -95,6 +97,7 @@ export function compileAll(
   const { stateFolder = fromFiles.node.stateFolder } = options;
   const storedChanges = anywhere ? null : applyStoredChanges(config, fromFiles, stateFolder);
   const mergedState = storedChanges?.state ?? fromFiles.state;
+  // Adds the endpoints that a server has discovered or looked up, since nothing is looked up here.
   const withLookups = addStoredLookups(path, mergedState, fromFiles.node, stateFolder);
   const loaded = { ...fromFiles, state: withLookups.state };
 
@@ -105,6 +108,7 @@ export function compileAll(
   const { compiled, faults } = compileLoaded(compilable, { ...options, bounds });
 
   const faultsOfBudget = findBudgetFaults(loaded);
+  // The first steered name of a zone may end the transfers to its secondaries, which a start may refuse.
   const checksTransfers = options.isCheck && !isCheckout;
   const endOfTransfers = checksTransfers
     ? refuseEndOfSavedTransfers(fromFiles, path, mergedState)
@@ -168,7 +172,9 @@ export function compileLoaded(
   const ends = listPlannedEnds(state, atMs, 0);
   feed({ kind: "configured", now: 0, state, ends, tableInForce: false });
 
-  const aliases = createAliases(core, () => publisher.image, 0);
+  // Nothing is looked up here, so no zone waits for the first lookup of an ALIAS.
+  const lookupWaitMs = 0;
+  const aliases = createAliases(core, () => publisher.image, lookupWaitMs);
   admitHiddenPolicies(core, aliases, faults);
   const lookupContext = {
     find: withAddressFilter(createStoredLookupFinder(stateFolder), state.allowAddresses),

@@ -22,7 +22,7 @@ import { compileAll } from "./compiled.ts";
 import { createScorer } from "./offline-strategies.ts";
 import { createToBeSignedPredicate } from "./to-be-signed.ts";
 
-/** After this time, a server steers by the scores of its strategies. */
+/** The core only stores the scores of strategies when it gets them. A tick this much later puts them into the plans. */
 const SCORED_AFTER_MS = 10_000;
 
 /**
@@ -93,6 +93,7 @@ export async function explainPast(
   return explainChain(createExplainer(memory, noCore, node.udpPayloadSizeMax), query);
 }
 
+/** Turns off all settings of the kernel but the list of resolvers whose private client subnets it accepts. */
 function writeSubnetSettings({ settings }: Memory, { edns }: NodeConfig): void {
   writeSettings(settings, { ...settingsOff, privateSubnetsFrom: edns.privateSubnetsFrom ?? [] });
 }

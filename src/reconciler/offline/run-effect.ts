@@ -23,6 +23,7 @@ import type { ControlEvent } from "../core/event.ts";
 import { type ControlCore, isAwaitingFirstTransfer } from "../core/state.ts";
 import { freeMaps, publishEffect } from "../jobs/publish.ts";
 
+/** The most overridden RRsets that a fault names. */
 const NAMED_MAX = 20;
 
 /** The inputs of the compilers that the core's effects do not carry. See also `CompileOptions`. */
@@ -88,6 +89,7 @@ function createZoneJob(zone: Zone, sources: Sources, publisher: Publisher): Zone
     isSecondary: !isPrimary(zone),
     verifiesZonemd: verifiesZonemd(zone),
     isCheck,
+    // With `nowSecs`, the signatures in the file must be valid at that time.
     ...(isCheck && hasOwnFile(zone) && { nowSecs: Math.floor(Date.now() / 1000) }),
     // No earlier version of the zone is in the table, so the result must be complete.
     known: null,

@@ -110,7 +110,7 @@ function measureSigningCost(
   if (!blankSigners.has(algorithm)) blankSigners.set(algorithm, createBlankSigner(algorithm));
   const { key, signer } = blankSigners.get(algorithm)!;
 
-  // The zone is signed as with its first key, at time 0.
+  // The zone is signed as with its first key, at time 0. With a null `source`, the records come from `inForce`.
   const { state, node } = compiled.loaded;
   const input = {
     inForce: { views: image.views, header, policies: entry.policies },
@@ -132,6 +132,7 @@ function measureSigningCost(
 
   const { shards, denial, signing } = signed.value;
   const signatures = signing!.made ?? 0;
+  // `shards.at` has the offset of each shard, and lastly the end of them all.
   const shardsSize = shards.at.at(-1)!;
   const bytes = denial.segments.reduce((sum, segment) => sum + segment.octets.length, shardsSize);
   const microsPerSignature = estimateSigningCost([key]);

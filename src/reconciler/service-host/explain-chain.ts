@@ -29,13 +29,17 @@ export function explainChain(
   const origin = explainer.explain({ ...query, type: "CNAME" });
   const { zone, serial, synthesized } = "error" in origin ? first : origin;
   const chain = { ...first, zone, serial, synthesized };
-  if (first.steering !== null || cname !== answers.at(-1) || first.subnet === "") return chain;
+  const mayHaveStoppedAtCname =
+    first.steering === null && cname === answers.at(-1) && first.subnet !== "";
+  if (!mayHaveStoppedAtCname) return chain;
 
   const target = nameToText(cname.rdata);
   const next = explainer.explain({ ...query, name: target });
   if ("error" in next) return chain;
   const { steering, hints, reflected } = next;
-  if (steering === null && hints.length === 0 && !reflected) return chain;
+  // `hints` are steered values of ipv4hint and ipv6hint. A `reflected` answer shows the client's own address.
+  const dependsOnClient = steering !== null || hints.length > 0 || reflected;
+  if (!dependsOnClient) return chain;
 
   const note = `;; With a client subnet the reply ends here. The resolver asks the zone ${next.zone} for ${target}`;
   const replyText = `${first.replyText.trimEnd()}\n\n${note}\n${next.replyText}`;

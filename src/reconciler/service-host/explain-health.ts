@@ -23,6 +23,7 @@ export function describeHealth(core: CoreView, id: string): string {
 
   const text = verdict.reason === "" ? verdict.status : `${verdict.status}: ${verdict.reason}`;
   const endpointTargets = probeTargets.endpoints.get(id);
+  // A probe with `observe` only reports its results, and decides nothing.
   if (!isProbed(endpointTargets))
     return `${text}, ${endpointTargets?.observed ? "only observed" : "not probed"}`;
 
@@ -47,6 +48,7 @@ export function findHealthFacts(core: CoreView, id: string): HealthFacts {
   if (verdict === undefined) return {};
 
   const { status, reason, forced } = verdict;
+  // A drain does not decide if the endpoint is down because its discovery source reports it as failing.
   if (forced?.state === status)
     return { status, reason: forcedText(forced), decidedBy: BY_FORCED_STATE };
   const isByProbes =

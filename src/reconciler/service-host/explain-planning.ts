@@ -96,6 +96,7 @@ function rankSites(core: CoreView, plannedId: string, regionName: Steering["regi
   const plan = findPlanAt(policyState?.plans, region);
 
   const regionStructure = structure?.regions[region];
+  // A group may be down for this region alone, and still serve others.
   const groupsDownHere = regionStructure && findAbsentGroups(regionStructure, strengths);
   const sites =
     structure === undefined || region < 0
@@ -185,6 +186,8 @@ function annotateSites(
   { regionName, candidateIds, latencies }: SiteContext,
 ) {
   const { endpoints, groups, strengths } = core.planned;
+  // `absent` lists the places for which a group is down. Browsers report for a region, such as "EU/DE", which also
+  // applies to its providers, such as "EU/DE AS3320".
   const isUnreachedByBrowsers = (group: number) =>
     strengths[group]!.absent?.[browsersPlace(stripProvider(regionName))];
   return sites.map(({ group, ...site }) => ({

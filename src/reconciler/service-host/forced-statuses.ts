@@ -24,8 +24,8 @@ export function listForcedStatuses(
   core: CoreView,
   states: readonly ForcedState[] = core.forced,
 ): readonly ForcedStatus[] {
-  const { desired, endpoints, drains } = servingConfiguration(core);
-  const table = buildForcedTable(desired, states, drains);
+  const { desired, endpoints, drains: drainedByAgents } = servingConfiguration(core);
+  const table = buildForcedTable(desired, states, drainedByAgents);
   if (table.size === 0) return [];
 
   const configured = new Set(listConfiguredSubjects(desired).map(subjectText));
@@ -53,11 +53,13 @@ export function listForcedStatuses(
       reason:
         forced.source === "configuration" && scheduled.has(subject) ? NOT_ACTIVE : forced.reason,
       since: timeText(forced.since),
+      // The end of a gradual drain.
       emptyAt:
         forced.leaving === undefined ? null : timeText(forced.leaving.from + forced.leaving.ms),
       until: timeText(
         forced.source === "configuration" ? (scheduled.get(subject) ?? null) : forced.until,
       ),
+      // `plainId` removes the suffix of a staged revision: "pool:www~12" becomes "pool:www".
       configured: configured.has(plainId(subject)),
       endpoints: endpointCounts.get(forced) ?? 0,
       ...(forced.shared === true ? { shared: true } : {}),
@@ -75,6 +77,7 @@ function findScheduledDrains(
   const activeAgainAt = new Map<string, number | null>();
   const periodOf = createPeriodEvaluator(unixMs);
   const check = (subject: string, { active, drain }: Pick<Pool, "active" | "drain">): void => {
+    // Only a drain by schedule has both: `applyPeriods` removes `active` where the operator has set `drain`.
     if (active === undefined || drain !== true) return;
     const { isActive, nextAt } = periodOf(active);
     if (!isActive) activeAgainAt.set(subject, Number.isFinite(nextAt) ? nextAt : null);

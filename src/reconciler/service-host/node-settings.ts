@@ -120,7 +120,8 @@ function buildSettings(
   keys: readonly [number, number],
 ): SettingsValues {
   // With SLOW_EXPIRE, queries with the EXPIRE option take the slow path, because the table lacks
-  // the remaining lifetime of a secondary zone.
+  // the remaining lifetime of a secondary zone. With SLOW_PRIVATE_SOA, so do queries for the SOA of
+  // a private zone, because the table does not list the secondaries that may ask for it.
   const { DEMAND_COOKIE, EXTENDED_ERRORS, SLOW_EXPIRE, SLOW_PRIVATE_SOA, FORWARD } = settingsFlags;
   const agent = edns.reportAgent === "" ? null : nameFromText(edns.reportAgent);
   return {

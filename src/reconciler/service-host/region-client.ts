@@ -26,7 +26,7 @@ export function findClientInRegion(
   text: string,
   known: readonly Region[] = [],
 ): { readonly client: string; readonly subnet: string } | null {
-  // A resolver that no map locates is in the region of the server.
+  // "site" is the server's own region, which gets the resolvers that no map locates, such as 127.0.0.1.
   if (text === SITE_REGION) return { client: "127.0.0.1", subnet: "" };
 
   const map = findMapById(table, root, mapId);
@@ -115,7 +115,9 @@ function findSubdivisionPath(
     const lower = `/${written.toLowerCase()}/`;
     const offset = lower.indexOf(`/${wanted}/`);
     if (offset < 0) return undefined;
-    return name.split("/", lower.slice(1, offset + 1 + wanted.length).split("/").length).join("/");
+    const writtenUpToMatch = lower.slice(1, offset + 1 + wanted.length);
+    const depth = writtenUpToMatch.split("/").length;
+    return name.split("/", depth).join("/");
   };
 
   // A region's `alias` is its path with the subdivision's name instead of its code, or the reverse.

@@ -78,6 +78,7 @@ export async function reloadAll(
   const changedZoneFiles = hasLargeFolders(state.loaded)
     ? await findChangedMembers(state.loaded)
     : null;
+  // With `node.requireForce`, a single server refuses harmful edits unless the reload is forced.
   const isConfirmed = isForced || !guardsFiles(state.loaded.node);
   const isLoaded =
     configuration.reload(isConfirmed, changedZoneFiles) ||
@@ -195,6 +196,7 @@ function warnOfOldSignatures({ zones, signingFaults }: CoreView): string[] {
     return zone ? { zone, faults: [fault] } : [];
   });
 
+  // `zones.unsettled` has the zones that are not served in their latest version.
   const withOldSignatures = [...zones.unsettled.values(), ...served].filter(hasOldSignatures);
   const apexes = [...new Set(withOldSignatures.map(({ zone }) => zone.apex))];
   const note = "the signatures of the primary are replaced after the next transfer";

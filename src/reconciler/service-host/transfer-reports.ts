@@ -13,7 +13,7 @@ import type { Loop } from "../jobs/loop.ts";
 import type { Host } from "./service.ts";
 import { waitUntil } from "./settled.ts";
 
-/** A zone that takes longer to be compiled and published is transferred as a whole. */
+/** How long an IXFR waits for the version that it builds on to be served. After that, the whole zone is transferred. */
 const SERVED_MS_MAX = 10_000;
 
 /**
@@ -90,6 +90,7 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
 /** Whether the saved version is already loaded, as one that was compiled before it could be saved. */
 function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
   const [read] = filesRead.zones.get(apex) ?? [];
+  // The stamp is "" if no saved version could be read. Two such stamps are equal, but prove nothing.
   if (read === undefined || read.stamp === "") return false;
   const record = core.zones.get(apex);
   return (
@@ -115,6 +116,7 @@ function applyReceivedEdit(loop: Loop, apex: string, edit: ReceivedEdit): boolea
   if (!sameOctets(header.shardDigests, before.shardDigests)) return false;
   if (!sameOctets(header.denialDigests, before.denialDigests)) return false;
 
+  // The edit comes without the ids of the zone's policies, so it keeps those in force.
   loop.put(apex, { ...edit, built: { ...built, policies } });
   return true;
 }
