@@ -68,7 +68,7 @@ export function readStoredTexts(
  * file, RRsets, serial, and rows that only a merge reads. The groups are the version and value of
  * `file`, the lines of the RRsets, and the version and value of `serial`.
  */
-const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:(?:staged|ttl) .*)?$/s;
+const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:staged .*)?$/s;
 /**
  * Matches one RRset row whose name needs no escape, and which replaces no RRset of a file (the `00`).
  * The groups are the owner, the type, the TTL in hex, and the records in hex.

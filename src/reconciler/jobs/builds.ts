@@ -177,11 +177,11 @@ function acceptResult(
   edits.keep(result, zone);
 
   const lostNames = guardsNames ? refuseLostNames(parts, zone, result) : null;
-  // `edits` has just kept the refused file. It must forget it, or its next edit would treat that file as served.
-  if (lostNames !== null) edits.retain((apex) => apex !== work.apex);
   const bogus = findBogusRefusal(parts, zone, result);
   let refusal = bogus === null ? lostNames : bogus.fault;
   if (refusal === null && result.built) refusal = admit(work.apex, result.built.policies);
+  // `edits` has just kept the refused file. It must forget it, or its next edit would treat that file as served.
+  if (refusal !== null) edits.retain((apex) => apex !== work.apex);
 
   takeBuildResult(parts, work, zone, result, refusal);
   if (bogus !== null) work.blocked = { by: "validity", retryAt: parts.now() + bogus.retryMs };
