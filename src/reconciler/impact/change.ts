@@ -20,8 +20,8 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
 
 /**
- * The change to predict. It is either new forced states (an operator's drain, for example) with the
- * delays of pools that go with them, or another configuration.
+ * The change to predict. It is either new forced states (an operator's drain, for example), or another configuration.
+ * `delays` is the state of each endpoint's failover and failback delays afterwards, since a resume ends them early.
  */
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }
@@ -71,6 +71,7 @@ export function describeForcedChange(
 ): DescribedChange {
   const present = servingConfiguration(core);
   const state = extractSteering(present.desired);
+  // No name uses these directly. Their clients are counted with the policies that refer to them.
   const policiesWithoutClients = findInnerPolicies(present.desired);
 
   return {

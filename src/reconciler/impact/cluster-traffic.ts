@@ -11,9 +11,9 @@ import { addSum, type Sums } from "../../state/documents/survey.ts";
 type Rates = ReadonlyMap<string, PolicyRates>;
 
 /**
- * Encodes the rates of this server. A run is one entry of `perSecond`. The key includes the numbers
- * of regions and runs, so that the rates of a server with another map are not added to the same
- * list.
+ * Encodes the rates of this server. Queries are counted by runs of consecutive regions, each with one entry in `perSecond`.
+ * The key `1000 250 www` is for the policy www with 1000 regions in 250 runs, so that the rates of a server with another
+ * map are not added to the same list. The hidden policy of an ALIAS counts for the one that it copies (`copyOf`).
  */
 export function ratesToSurveySums(rates: Rates): Sums {
   const sums: Sums = new Map();
@@ -43,6 +43,7 @@ export function ratesFromSurveySums(sums: Sums, localRates: Rates): Rates {
 
     const perSecond = new Float64Array(Number(runCount));
     for (const [run, rate] of ratesByRun) perSecond[run] = rate;
+    // Readers add up all entries with the same `copyOf`, so any unique key will do.
     rates.set(key, { regions, perSecond, copyOf });
   }
   return rates;

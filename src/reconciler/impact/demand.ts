@@ -28,7 +28,7 @@ export interface Amount {
   rate: number;
   /** The rate plus a tiny amount for the size of the regions, so that regions without queries can be ranked too. */
   weight: number;
-  /** In the unit of the reports; NaN if it is not known. */
+  /** The load at a site of cost 1; NaN if it is not known. Clients of load 50 add 60 to the report of a site of cost 1.2. */
   load: number;
 }
 
@@ -48,15 +48,12 @@ export function addAmount<K>(
 export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 
 /**
- * The weight of one address. All IPv4 addresses together weigh less than one query in half a
- * minute.
+ * The weight of 256 addresses, the unit of `Region.addresses`. All IPv4 addresses together weigh
+ * less than one query in half a minute.
  */
 const ADDRESS_WEIGHT = 1e-13;
 
-/**
- * Returns the "cost" of each site: the load that a client causes there, relative to other sites.
- * Load sharing keeps its logarithm, as `trim`.
- */
+/** Returns the load that a client causes at each site, relative to other sites. `trim` is its logarithm. */
 export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<SiteKey, number> {
   return new Map(trims.map(({ pool, pop, trim }) => [toSiteKey(pool, pop), Math.exp(trim)]));
 }

@@ -92,7 +92,7 @@ const UNDER_WAY_NOTE = "Slow starts and gradual drains that are under way count 
 
 /**
  * Returns the load that load sharing attributes to each policy and region. The copy of a policy
- * that an ALIAS record uses counts for the original, as it does in the traffic.
+ * that an ALIAS record uses (`copyOf`) counts for the original, as it does in the traffic.
  */
 function collectEstimatedLoads(
   { planned: { balance } }: CoreView,
@@ -135,9 +135,9 @@ interface EstimateMember {
 }
 
 /**
- * Lists the policies among which an estimate is divided. Load sharing may merge the equal "lines"
- * of several policies, where a line is the part of a policy that applies to some regions. Members
- * weigh as much as their queries, or equally if there are none.
+ * Lists the policies among which an estimate is divided. A "line" is the order of pools that one rule of a policy gives.
+ * If a thousand policies send Europe to `[eu, us]`, load sharing merges these lines into one invented policy with one
+ * estimate. Its members weigh as much as their queries, or equally if there are none, in the regions that use the line.
  */
 function listEstimateMembers(
   merging: Balance["rows"]["merging"],

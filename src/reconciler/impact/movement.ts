@@ -34,7 +34,7 @@ const BY_LOAD_MIN = 0.01;
 /** The values of `Move.left`, indexed by `serviceLevels` of src/steering/planning/served.ts. */
 const LEFT_BY_SERVICE = ["none", "down", "draining"] as const;
 
-/** What moves the clients, if the plans without load sharing send them to the same sites before and after. */
+/** "load" or "scores" if only load sharing moves the clients. Null if they would move without it too. */
 export type Cause = "load" | "scores" | null;
 
 /** Returns null if the report has nothing to say. Millions of regions share few outcomes, so it is cached. */
@@ -48,6 +48,7 @@ const findKnownMovements = remembered((_: Outcome) =>
   remembered((__: Outcome) => new Map<Cause, Movement | null>()),
 );
 
+/** Whether no site loses clients from `a` to `b`. So it is also true if `a` has no sites at all. */
 export const hasSameSites = (a: Outcome, b: Outcome): boolean =>
   a === b || listSurplusSites(a.spread, b.spread).length === 0;
 
@@ -64,6 +65,7 @@ function compareOutcomes(before: Outcome, after: Outcome, cause: Cause): Movemen
     ),
   );
 
+  // Clients that had no endpoint (NOWHERE) get one by the change itself, whatever `cause` is.
   const isByBalance = part > 0 && cause !== null && old !== NOWHERE;
   if (loss === undefined && part < (isByBalance ? BY_LOAD_MIN : PART_MIN)) return null;
 

@@ -41,9 +41,10 @@ export function planVersion(
 ): SteeringCore {
   const core = Object.assign(createSteeringCore(), facts, { mapFacts: maps });
   for (const [id, fact] of lastLoads) core.loadTable.lastFacts.set(id, fact);
+  // Load sharing starts from `earlierBalance`, as it does from its saved state after a restart.
   if (demand !== undefined) core.earlierBalance = { balance: demand, until: Infinity };
 
-  // The moves by load and scores are not taken over, but computed anew.
+  // Load sharing is computed anew, so the plans with its moves (`rows`) are set back to those without (`plans`).
   if (earlier !== undefined) {
     core.planned = { ...earlier.planned, balance: null };
     core.overloadedSince = earlier.planned.overloadedSince;
@@ -52,6 +53,7 @@ export function planVersion(
   }
 
   const endpoints = indexEndpoints(state);
+  // Ends the slow starts. A new endpoint has no verdict, and counts as one that needs no probe.
   const settled = endpoints.endpoints.map(({ id }) =>
     settleVerdict(judged.get(id) ?? VERDICT_UNPROBED),
   );

@@ -81,6 +81,7 @@ function planVersions(job: ImpactJob): Pair<PlanSet> {
     return planVersion(version, { ...job, maps, demand, earlier });
   };
 
+  // Without handovers, each policy keeps its own load.
   const before = plan(0, [], job.earlier);
   return [before, plan(1, job.handovers, before)];
 }
@@ -120,14 +121,14 @@ function followClients(
   for (const cohort of comparer.follow([from, to], [listAllRegions(regions), successors])) {
     const { before, after, clients } = cohort;
     const sum: Amount = { rate: 0, weight: 0, load: 0 };
-    const usual = before === after ? null : findMovement(before, after, null);
+    const withoutCause = before === after ? null : findMovement(before, after, null);
     for (const region of clients) {
       sum.rate += part * rate[region]!;
       sum.weight += part * weight[region]!;
       sum.load += part * load[region]!;
 
-      const cause = usual && findCause?.(region);
-      const movement = cause ? findMovement(before, after, cause) : usual;
+      const cause = withoutCause && findCause?.(region);
+      const movement = cause ? findMovement(before, after, cause) : withoutCause;
       if (movement === null) continue;
       const amount = { rate: part * rate[region]!, weight: part * weight[region]! };
       totals.moves.add(from, regions[region]!.name, movement, amount);
@@ -142,7 +143,10 @@ function followClients(
   }
 }
 
-/** Returns a function of an old region. Null if load sharing has moved no client of these policies. */
+/**
+ * Returns a function that finds why the clients of an old region move: by load or scores if the unbalanced plans would keep
+ * them at their sites. Null if load sharing has moved no client of these policies.
+ */
 function createCauseFinder(
   balanced: Pair<Scene>,
   unbalanced: Pair<Scene>,
@@ -155,6 +159,7 @@ function createCauseFinder(
   });
   if (moved.length === 0) return null;
 
+  // `named` are the policies that one refers to.
   const hasScores = moved.some(({ policy, named = [] }) => [policy, ...named].some(isScored));
   const [old, next] = policies.map((policy, i) => unbalanced[i]!.listOutcomes(policy));
   const cause = hasScores ? "scores" : "load";

@@ -139,8 +139,8 @@ function createReceiverView({ job, planned, received, background }: ReceiversInp
   const computeSiteRatio = (site: SiteKey): number | null => {
     const capacity = capacities.get(site);
     const steeredLoad = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
-    // Background load is left out for a site of capacity 0, so it counts as empty unless clients
-    // are steered to it.
+    // The capacity is 0 if no endpoint of the site serves, as after a drain. Its background load is
+    // then left out, so that it shows as empty unless clients are steered to it.
     return computeFullRatio(
       site,
       steeredLoad + (capacity === 0 ? 0 : (background.get(site) ?? 0)),

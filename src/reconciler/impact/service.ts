@@ -39,7 +39,7 @@ export interface ImpactService extends Service {
   traffic(): Traffic;
   /** Returns the traffic of this server or of the cluster. Only the latter has a `coverage`. */
   trafficIn(scope: Scope): Promise<{ readonly traffic: Traffic; readonly coverage?: Coverage }>;
-  /** Rejects if a map cannot be built. The same `states` give the same result. */
+  /** Rejects if a map cannot be built. The result is cached for the array `states`, so a dry run compiles a map once. */
   prepareMaps(states: Pair<DesiredState>): Promise<Pair<PreparedMaps>>;
   predict(change: Change, scope?: Scope): Promise<Predicted>;
 }

@@ -82,8 +82,8 @@ export function collectPolicyRegions(
 
 /**
  * Maps each policy id to that of the first policy with equal rules. Load sharing merges equal
- * policies if there are many, so the first can carry the demand of all. Policies with `skip` or
- * `strategy` are left out.
+ * policies if there are many, so the first can carry the demand of all. It merges none with `skip`
+ * or `strategy`, so these are left out.
  */
 function findFirstEqual(policies: DesiredState["policies"]): ReadonlyMap<string, string> {
   const groups = Map.groupBy(

@@ -11,7 +11,10 @@ import type { Checked } from "./present.ts";
 import { readMapFailure } from "./row-verdict.ts";
 import type { Changed } from "./types.ts";
 
-/** Adds warnings for the steered names that the staged revision will not serve. */
+/**
+ * Adds warnings for the steered names that the staged revision will not serve. Only a change that is in the store
+ * (`isCommitted`) can also get the warning that the staged zone will not compile with it.
+ */
 export async function addRolloutWarnings<T extends Pick<Changed, "resources" | "warnings">>(
   { rollout }: Host,
   [, after]: Checked["states"],

@@ -79,6 +79,7 @@ export function createChanges(host: Host, { present, nextRows }: ChangesOptions)
     async dryRun(changes, options) {
       let states: Checked["states"] | undefined;
       const result = await inTurn("dry run", async () => {
+        // Takes in the newest rows, as a commit does by itself.
         host.store.poll();
         const prepared = prepareTransaction(host, present(), changes, options);
         if ("refusal" in prepared) return prepared;
@@ -138,12 +139,13 @@ function prepareTransaction(
   const checked = prepareWithOrphans(present, changes, { ...options, refusesHarm });
   if ("refusal" in checked) return checked;
 
-  const shortage = explainSteeringShortage(...checked.states);
-  if (shortage !== null)
-    return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
+  const memoryShortage = explainSteeringShortage(...checked.states);
+  if (memoryShortage !== null)
+    return refused(422, `Nothing has changed: to plan the policies, ${memoryShortage}.`);
 
+  // A cluster applies the transaction only while the files that it was checked against are in force.
   const revision = host.data.node.cluster ? { revision: current.revision ?? 0 } : {};
-  // An undo gets an entry in the history even if it writes nothing else.
+  // An undo gets an entry even if it writes nothing else, because that entry marks the earlier change as undone.
   const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
   const resources = listFormerResources(current, checked);
   const entry = { by: "", ...options.author, resources };
@@ -182,9 +184,9 @@ function listFormerResources({ merged }: Present, { resources }: Checked): Forme
   return resources.map((after) => {
     const { kind, parent, id, value, note } = readResource(merged, after);
     const inFiles = findValueInView(merged.files, after);
-    // The ETag is that of the value after the change, or null after a deletion. `inFiles` is kept
-    // only if the files differ from the former value.
-    const etag = after.value === null ? null : after.etag;
-    return { kind, parent, id, value, note, etag, ...(!isSame(inFiles, value) && { inFiles }) };
+    const etagAfter = after.value === null ? null : after.etag;
+    // The merge with an earlier export needs `inFiles`, and takes `value` if it is absent.
+    const ofFiles = !isSame(inFiles, value) && { inFiles };
+    return { kind, parent, id, value, note, etag: etagAfter, ...ofFiles };
   });
 }

@@ -42,7 +42,8 @@ export async function commitChange(
     lastPrepared = prepared;
 
     const { reads, revision } = prepared;
-    const writes = withHistory(store.reader, `${data.node.name} steering`, prepared.writes);
+    const historyWriter = `${data.node.name} steering`;
+    const writes = withHistory(store.reader, historyWriter, prepared.writes);
     const scope = STEERING_SCOPE;
     if (writes.length > 0) {
       unchangedRows = [];
@@ -50,9 +51,9 @@ export async function commitChange(
     }
 
     unchangedRows = prepared.keys.flatMap((key) => store.reader.get({ scope, key }) ?? []);
-    // Nothing is written, and the caller waits for the newest of these rows instead. Writing them
-    // again would make them newer than an export that has them. Version 0 means that there is no
-    // such row.
+    // Nothing is written, and the caller waits for the newest of these rows instead. If they were
+    // written again, an export that has them would count as not having seen them. Version 0 means
+    // that there is no such row.
     const version = unchangedRows.reduce((latest, row) => Math.max(latest, row.version), 0);
     return version === 0 ? { declined: null } : { repeats: { version, scopes: [scope] } };
   });
@@ -87,7 +88,7 @@ function listUnservedForRepeat(
 
   const [reason] = listRowFailures(rows.map(({ key }) => key));
   if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
-  // Servers that are absent have reported no failure, so there is nothing to filter.
+  // An absent server is unreachable or cannot use its disk, which is no failure of any rows.
   if (reported.every(({ isAbsent }) => isAbsent)) return reported;
 
   // A server that only reports the failure of other rows does serve these, so it is left out.
@@ -111,6 +112,7 @@ export async function raiseSerials(
   const late = [...(await services.raiseSerials(apexes))].map(
     ([apex, reason]) => `the serial of ${apex} has not risen yet: ${reason}`,
   );
+  // A secondary zone has the serial of its primary, so its own secondaries keep the old records.
   const stale = warnOfStaleSecondaries(
     listZonesStaleAtSecondaries(...states),
     readServedNames(memory),

@@ -35,10 +35,7 @@ export interface Affected {
 
 /** The most cases that are compared. A case is all names with the same policies before and after. */
 const CASES_MAX = 20;
-/**
- * Of the names that keep their steering, the most that are sampled for one zone and one kind of
- * steering.
- */
+/** Of the unchanged names of one zone that have the same policies and types, the most that are sampled. */
 const ALIKE_MAX = 10_000;
 
 /** `shownPolicy` is the policy whose destinations the report is to show. Throws if a map cannot be read. */
@@ -51,8 +48,8 @@ export function compareAnswers(
 ): TrialReport {
   const plan = (side: 0 | 1) => {
     const { state } = applyPeriods(versions[side].state, Date.now());
-    const version = { state, forced: [], judged: new Map() };
-    return planVersion(version, { now, maps: maps[side], facts: { scores } });
+    const allUp = { state, forced: [], judged: new Map() };
+    return planVersion(allUp, { now, maps: maps[side], facts: { scores } });
   };
   const sets = [plan(0), plan(1)] as const;
   const compare = createCaseComparer(sets);
@@ -115,9 +112,10 @@ export function findAffectedNames(states: Pair<DesiredState>): Affected | null {
     const names = compared
       .toSorted()
       .flatMap((owner): readonly SteeredName[] => byOwner[side]!.get(owner) ?? []);
+    // No zone is read, so a name counts as having no records on a side where it is not steered.
     return { names, state: extractors[side]!(names), resolve: () => ({ data: [] }) };
   };
-  // A sampled owner may stand for `more` names.
+  // `sample.more` counts the names beyond ALIKE_MAX, under a sampled owner with the same steering.
   const affectedCount = affectedCases
     .flat()
     .reduce((sum, owner) => sum + 1 + (sample.more.get(owner) ?? 0), 0);

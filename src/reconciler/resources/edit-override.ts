@@ -81,12 +81,14 @@ function applyToStagedRevision(
 
   const { revision } = staged;
   const [inForce, stagedValue] = [rowValueIn(view, key), rowValueIn(staged.readView(), key)];
+  // A revision from another export has seen other changes, so its merge may differ even if the values are equal.
   const revisionsAgree =
     staged.files.state.exportPoint === files.state.exportPoint &&
     isSame(inForce, stagedValue) &&
     computeOverrideBase(staged.files, key, value) === computeOverrideBase(files, key, value);
   if (revisionsAgree && old?.staged === undefined) return undefined;
 
+  // `began` has both values from before the first change of this rollout: [1, 5] in the example.
   const beganEarlier = old?.staged?.revision === revision ? old.staged.began : undefined;
   const began = beganEarlier ?? ([inForce, stagedValue] as const);
   const [firstInForce, firstStaged] = began;

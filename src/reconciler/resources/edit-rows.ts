@@ -70,14 +70,15 @@ export function deriveRows(
  */
 function normalizeValue({ files }: EditInput, draft: Values, key: ResourceKey): unknown {
   const value = findValueInView(draft, key);
+  // A name with errors decodes to nothing. It is kept as it is, so that the validation reports them.
   if (key.kind === "names" && value !== null) return writtenName(decodeName(key, value)) ?? value;
   if (key.kind !== "policies" || !isMapping(value) || "map" in value) return value;
 
   // A policy that the files have without a map stays without one.
   const written = findValueInView(files, key);
   if (written !== null && valueAt(written, ["map"]) === undefined) return value;
-  // If there is only one map, it is written into the policy, which must stay valid when more maps
-  // are added.
+  // `map` may be omitted while there is only one. That of the files, or else of the draft, is
+  // written into the policy, so that it stays valid when more maps are added.
   const soleMaps = [files.sections.maps, draft.sections.maps].find(({ size }) => size === 1);
   const [soleMap] = soleMaps?.keys() ?? [];
   return soleMap === undefined ? value : { map: soleMap, ...value };
@@ -115,6 +116,7 @@ function listPoolValues(
     return [[key, null], ...rows];
   }
 
+  // Unchanged endpoints are listed too if the pool is new, is reset, or is held: this request ends the use of its copy.
   const rewritesAllRows =
     before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
   // The first entry is for the settings of the pool, without its endpoints.

@@ -136,6 +136,7 @@ function computeNextValue(
   const current = findValueInView(draft, change);
   const value = set === undefined ? (change.value ?? null) : mergePatch(current, set);
 
+  // A resource that is not served may still have a row to remove: a suspended one, or that of its deletion.
   const hasRowToReset = reset && input.rows.has(keyText(change));
   const isKnown = current !== null || input.suspended.has(keyText(change)) || hasRowToReset;
   const patchesNothing = set !== undefined && current === null;

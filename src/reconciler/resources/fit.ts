@@ -117,7 +117,7 @@ const COUNTRIES_MAX = 300;
 
 /**
  * Checks that changed maps compile, and that the number of plans stays within its limit. A map is
- * compiled without its databases, because these are already in use.
+ * compiled without its databases, which would take seconds. A request can name only files that are in use (guards.ts).
  */
 export function findMapAndPlanErrors(
   core: Pick<CoreView, "maps">,
@@ -171,6 +171,10 @@ export function findSignatureBudgetErrors(
   return [{ field: pathText(["policies", budget.largest!.policy]), detail }];
 }
 
+/**
+ * Finds the policies that newly split clients between pools of different address families without the option `families`,
+ * such as 90 % to a pool with only IPv4 and 10 % to one with IPv6 too.
+ */
 export function findFamilyErrors(states: readonly [DesiredState, DesiredState]): FieldError[] {
   return listNewUnequalShares(...states).map(({ id, detail }) => ({
     field: pathText(["policies", id]),

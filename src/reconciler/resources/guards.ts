@@ -203,6 +203,7 @@ function listSecretUses({ pools, probes, loads = [] }: Requests) {
   });
 }
 
+/** `key` is the file with the private key of a TLS client certificate. */
 const hasCredentials = (load: { tokenFile: string; key: string }): boolean =>
   load.tokenFile !== "" || load.key !== "";
 
@@ -214,7 +215,7 @@ function refuseLoads(before: Requests, after: Requests): Refused | null {
   if (!after.loads?.some(hasCredentials)) return null;
 
   const [knownTargets, newPlan] = [planLoads([before]).targets, planLoads([after])];
-  // A target is an address and port from which load is read.
+  // A target is an address and port from which load is read. Its address is "" if the endpoint pushes its load.
   for (const [id, use] of newPlan.endpoints) {
     const target = newPlan.targets.get(use.key ?? "");
     if (target === undefined || target.address === "" || knownTargets.has(target.key)) continue;

@@ -32,7 +32,10 @@ export function refuseWithoutForce(
   return refused(422, detail, errors);
 }
 
-/** `apexes` are the zones whose steered names change. The states lack a zone without such names, so `files` supply it. */
+/**
+ * `apexes` are the zones whose steered names change. `steering` has only zones with steered names, so a zone that gets
+ * its first one or loses its last one is taken from `files` on the other side.
+ */
 export function reviewSteering(
   present: Present,
   files: View,
@@ -46,6 +49,7 @@ export function reviewSteering(
       .toSorted()
       .flatMap((apex) => findZoneByApex(state, apex) ?? findZoneByApex(files.state, apex) ?? []);
   const zones = { removed: [], put: listZones(newState) };
+  // With `isRequest`, a name that is no longer steered is no loss, since the caller has asked for that.
   const candidate = { before: { zones: listZones(oldState) }, zones, steering, isRequest: true };
 
   const chains = { endOf: createChainEndFinder(present, steering, replacesRecords) };
@@ -71,6 +75,7 @@ function createChainEndFinder(
   const findNewSteering = (apex: string) =>
     findZoneByApex(newState, apex) ?? (findZoneByApex(oldState, apex) && { steered: [] });
 
+  // `types` are those of A and AAAA that the end of the chain has. A deleted chain gives none.
   return (owner: string) =>
     deletesCnameOrAlias(owner) ? { types: [] } : names.endOf(owner, findNewSteering);
 }

@@ -26,8 +26,8 @@ type Cluster = Pick<Present, "merged" | "overrides" | "context" | "core">;
 type Rows = readonly (readonly [string, Override])[];
 
 /**
- * `isClosed` is true for a key that the cluster has changed more recently. `lost` lists the keys of
- * the rows that are left out.
+ * `isClosed` is true for a key that must not be written, such as one that the cluster has deleted
+ * since this server was last a member. `lost` lists the keys of the rows that are left out.
  */
 export function joinRows(
   cluster: Cluster,
@@ -42,12 +42,13 @@ export function joinRows(
   };
 
   const wanted = [...joiningRows].filter(differsFromCluster);
+  // The cluster's own rows win. `staged` is dropped, because it belongs to a rollout of the old store.
   const candidates = wanted
     .filter(([text]) => !overrides.rows.has(text) && !isClosed(text))
     .filter((row) => refuseFiles([merged.files, merged.view], new Map([row])) === null)
     .map(([text, { staged: _, ...row }]) => [text, row] as const);
 
-  // If the rows together do harm, only those that add new resources are tried.
+  // If the rows together do harm, only additions are tried. A base of "" means that the files lacked the resource.
   const additions = candidates.filter(([, { base }]) => base === "");
   const next = tryMergingRows(cluster, candidates) ?? tryMergingRows(cluster, additions) ?? merged;
   const taken = new Map(candidates.filter(([text]) => next.rows.has(text)));
@@ -63,6 +64,7 @@ export function joinRows(
  */
 function tryMergingRows(cluster: Cluster, rows: Rows): Merged | null {
   const { merged, overrides, context, core } = cluster;
+  // The cluster's rows as they will be stored after the merge with its files (`updates`), plus the joining ones.
   const combinedOverrides = {
     ...overrides,
     rows: RowMap.from(overrides.rows)

@@ -43,6 +43,7 @@ export function createLastRows(stateFolder: string, getRows: () => Overrides | n
     const next = getRows();
     if (next === null || next === saved) return;
 
+    // `names` has the rows of steered names by apex, and `others` those of all other kinds.
     const { others, names } = RowMap.from(next.rows);
     const document = { rows: [...others], names: [...names], copies: [...next.copies] };
 

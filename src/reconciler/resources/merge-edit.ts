@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Merges the rows of a request with the files: with those in force, which may refuse the request,
- * and with the staged ones, which may undo it. prepare.ts names the sets of rows.
+ * and with the staged ones, which may undo it. `overrides` are the rows as stored, `merged.rows` those that apply to
+ * the files in force, and `merged.updates` the rewrites of stored rows that these files still need.
  */
 
 import { listText } from "../../base/common/list-text.ts";
@@ -45,6 +46,7 @@ export function mergeEdit(
   const view = withOverrides(files, rows, held);
   const combined = combineView(files, view, context, [...edited.keys()]);
   if (combined.errors.length > 0) {
+    // An error of shape lies within one resource, such as an unknown field. The others are found across resources.
     const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
     const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
     const paths = combined.errors.map(({ path }) => path);
@@ -122,6 +124,7 @@ export function warnOfRolloutLosses(
   // names in those.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
     kind !== "names" || findZoneByApex(staged.files.state, parent) !== undefined;
+  // A reset asks for whatever the files have, so it cannot be lost.
   const keys = changes.filter((key) => isKnown(key) && !key.reset);
   if (keys.length === 0) return [];
 

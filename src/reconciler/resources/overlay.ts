@@ -98,6 +98,7 @@ function hasSameSteeringInput(
   state: DesiredState,
   apexes: readonly ReadonlyMap<string, unknown>[],
 ): boolean {
+  // `fileDigest`, `revision` and `restores` identify the version of the files, which decides the changes that they have seen.
   const parts = [
     "written",
     "fileDigest",

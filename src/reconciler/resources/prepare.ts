@@ -54,7 +54,7 @@ export function prepareChange(
   if ("refusal" in next) return next;
 
   // The steering before and after, as it is written. `states` below also has the endpoints from
-  // outside.
+  // discovery and host names.
   const written = [extractSteeredState(merged), extractSteeredState(next)] as const;
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
   if (forbidden !== null) return forbidden;
@@ -74,6 +74,7 @@ export function prepareChange(
   // The rows of the names' zones count as read, so that the transaction conflicts with a deletion
   // of such a zone. Otherwise the deleted zone would keep its names.
   const zoneReads = apexes.map((key): Range => ({ scope: "zones", key }));
+  // A request that goes back to the files' value deletes its row, so only the past can record that change.
   const pastWrites = recordReturns(merged, overrides, present.reader, edit.rows);
   const writes = planMergeWrites(overrides, { ...merged, pastWrites }, edit.rows, next);
   const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
@@ -115,9 +116,7 @@ function refuseUncompilable(
   return shortages.length > 0 ? refused(422, NO_ROOM, shortages) : null;
 }
 
-/**
- * Adds placeholders for zones that the same transaction creates. Steering needs only their apex.
- */
+/** Adds the zones that the same transaction creates, with only their apex, which is all that steering needs. */
 function withNewZones(files: View, apexes: readonly string[]): View {
   const put = apexes
     .filter((apex) => findZoneByApex(files.state, apex) === undefined)

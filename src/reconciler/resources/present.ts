@@ -22,7 +22,7 @@ export interface Present extends Pick<EditInput, "staged">, Pick<Server, "servic
   readonly merged: Merged;
   /** The stored rows: the changes made through the API. */
   readonly overrides: StoredOverrides;
-  /** It has the past of the rows. */
+  /** The merge reads the past of the rows from it (src/state/merge). */
   readonly reader: StoreReader | null;
   /** The revision of the files, in a cluster. */
   readonly revision: number | undefined;

@@ -31,6 +31,7 @@ export function previewRevision(
   loaded: DesiredState,
   next: NextRevision,
 ): RevisionEffects {
+  // Zones of the API and of catalogs outlast the revision, and their steered names would look broken without them.
   const zonesOutsideFiles = [...merged.names.keys()]
     .filter((apex) =>
       [loaded, next.state].every((state) => findZoneByApex(state, apex) === undefined),
@@ -52,8 +53,9 @@ export function previewRevision(
 }
 
 /**
- * Warns of changes by API that a rollback leaves in force. Removing an exported change from the
- * files again gives the same files as a rollback, and the author may expect the change to be gone.
+ * Warns of changes by API that a rollback leaves in force. Example: the API adds a POP, and an operator copies it into
+ * the files and later removes it there. The files now equal their earlier version, which counts as a rollback, so the POP
+ * stays. There is no warning if the two versions come from different exports (`exportPoint`).
  */
 export function warnOfKeptChanges(present: Merged, { updates, files }: Merged): string[] {
   if (files.state.exportPoint !== present.files.state.exportPoint) return [];

@@ -28,8 +28,8 @@ import type { Pool } from "../../steering/resource/types.ts";
 import { listChangedPools, type States } from "../review/changed-endpoints.ts";
 
 /**
- * The most probes of one trial. It equals the most addresses that one request may have. The probes
- * are sent concurrently.
+ * The most probes of one trial, which are sent concurrently. It equals ADDRESSES_MAX, the most addresses that a request
+ * may give a steered name (src/state/documents/schema-steered-name.ts).
  */
 const TRIED_MAX = 64;
 /** A probe with a longer timeout is not retried, because the operator would wait too long. */
@@ -152,7 +152,7 @@ async function sendProbes(targets: ReadonlySet<ProbeTarget>) {
     secretOf: createSecretHeaderCache(),
     loadIcmp: async () => (await import("../../runtime/dataplane/icmp.ts")).createIcmpOpener(),
   });
-  // No connection is kept.
+  // No target is named, so no connection stays open for a next probe.
   runner.retain(new Set());
   // Certificate authorities are loaded first, because that can take longer than the timeout of a
   // probe.

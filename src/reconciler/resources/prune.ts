@@ -33,7 +33,7 @@ export function listOrphans(
 ): ResourceChange[] {
   const named = new Set(changes.map((change) => keyText(toWholeResourceKey(change))));
   const kinds: Kind[] = ["policies", "pools"];
-  // Only an admin could bring a probe back by an undo.
+  // Only an admin may create a probe, so another caller could not undo its deletion.
   if (includesRole(role, "admin")) kinds.push("probes");
   // A discovery source may later list an endpoint at any POP.
   if (!after.sources?.length) kinds.push("pops");

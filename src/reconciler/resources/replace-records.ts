@@ -60,7 +60,8 @@ export async function commitReplacing(
       return replaceRefusal("One change can replace records of one zone only.");
 
     const { apex, steered, sets } = zone;
-    // An RRset without RDATA in `sets` is a deletion.
+    // The RRsets in `sets` have no RDATA, which deletes them. A `serial` of null accepts any serial. With an `author`,
+    // even a nameless one, the deletion is reviewed and enters the history.
     const change = {
       steered,
       sets,

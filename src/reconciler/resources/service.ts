@@ -107,6 +107,7 @@ export function createResourceService(host: Host): Resources {
       const present = stored.hasRows() ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
 
+      // The new files, with the settings of their zones as they would be after the merge with the changes by API.
       const state = host.storedZones.preview(next.state).state;
       const loaded = configuration.state.loaded.state;
       return previewRevision(present, loaded, { ...next, state });

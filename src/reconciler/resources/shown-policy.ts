@@ -45,6 +45,7 @@ function computeContinentShares(
   continent: string,
 ): ContinentRow["pops"] {
   const sized = groups.map(({ of: regionIndices, pops }) => {
+    // A name such as `EU/DE/BE` begins with its continent. The region of a provider is split from such a `parent`.
     const continentRegions = regionIndices
       .map((i) => regions[i]!)
       .filter(({ name, parent }) => (parent ?? name).split("/")[0] === continent);

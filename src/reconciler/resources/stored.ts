@@ -100,6 +100,7 @@ export function createStoredSteering(host: Host): Stored {
         });
         const { next, known } = isWhole ? reader.consistently(readAll) : readChanged();
         trouble = null;
+        // `known` is the content of that row, and `mergedAt` its version.
         if (next === overrides && known?.mergedAt === overrides.known?.mergedAt) return false;
         overrides = { ...next, known };
         return true;
@@ -138,6 +139,7 @@ export function createStoredSteering(host: Host): Stored {
       const [next, rows] = [staged, overrides];
       const stagedInput = next && {
         revision: next.revision,
+        // The empty list of steered zones saves a pass over all zones.
         files: viewOfFiles(next.state, []),
         readView: () => stagedOverlay.merged(next.state, rows).view,
       };

@@ -59,6 +59,7 @@ export function createUpkeep(
         ? { revision: configuration.state.loaded.revision ?? 0 }
         : {};
       const reads = [{ scope: STEERING_SCOPE, prefix: "" }];
+      // With `isIndivisible`, a cluster accepts the transaction at any size.
       return { transaction: { reads, writes, isIndivisible: true, ...revision } };
     });
     isRunning = false;
@@ -71,7 +72,8 @@ export function createUpkeep(
     if (!isRunning && now() >= dueAtMs && !configuration.state.isRefused) void commitUpkeep();
   };
 
-  // A deleted zone disappears a moment before its steered names, which looks like a conflict.
+  // A deleted zone disappears a moment before its steered names, which looks like a conflict. The next call of `changed`
+  // then takes it out of `logged`, before the microtask runs.
   const logIfLasting = (conflict: string): void =>
     queueMicrotask(() => {
       if (logged.has(conflict)) log.warn(conflict);
@@ -84,12 +86,13 @@ export function createUpkeep(
       if (merged?.rows === last?.rows && merged?.pastWrites === last?.pastWrites) return;
       const hasOtherFiles =
         last && merged && last.files.state.fileDigest !== merged.files.state.fileDigest;
-      const kept = hasOtherFiles ? warnOfKeptChanges(last!, merged) : [];
+      const keptWarnings = hasOtherFiles ? warnOfKeptChanges(last!, merged) : [];
       last = merged;
 
       conflicts = merged === undefined ? [] : describeSteeringConflicts(merged);
-      const lines = [...listOverridden(merged), ...kept, ...conflicts];
+      const lines = [...listOverridden(merged), ...keptWarnings, ...conflicts];
       const newLines = lines.filter((line) => !logged.has(line));
+      // The report on the edit of the files lists these lines too.
       if (hasOtherFiles) review.note(newLines);
       for (const line of newLines) {
         if (conflicts.includes(line)) logIfLasting(line);

@@ -2,8 +2,8 @@
 /**
  * Finds the clients that may query a name in each of two trials, by the `allowQuery` of its zone.
  *
- * A client counts as refused only if the other trial admits it. One that neither list has may be
- * the subnet of a user behind a listed resolver, so its answers are still compared.
+ * A client counts as refused in one trial only if the other trial admits it. An address in neither list may still get
+ * answers, as the client subnet (ECS) that a listed resolver sends. So its answers are compared as usual.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { contains, type Prefix, parsePrefix } from "../../steering/geo/prefix.ts";

@@ -85,9 +85,10 @@ export function listAnswerMoves(
   const gained = subtractKept(next, old, staying);
   const answerSize = Math.max(sumPresence(old), sumPresence(next));
   const moved = Math.max(sumPresence(lost), sumPresence(gained)) / answerSize;
+  // It is NaN if there is no answer on either side.
   if (Number.isNaN(moved) || moved <= PART_MIN) return [];
 
-  // An answer that only grows or shrinks is named as a whole.
+  // If an answer only grows, as from {fra} to {fra, ams}, the move starts at the whole old answer. Shrinking is the reverse.
   const losers = groupByPlace(lost.length > 0 ? lost : old, moved);
   const gainers = groupByPlace(gained.length > 0 ? gained : next, moved);
   const matching: Matching = { losers, gainers, moves: [] };
@@ -141,14 +142,17 @@ function addMove(
   if (part > PART_MIN) moves.push({ ...names, part });
 }
 
-/** A pool that is shared by weight may have hundreds of POPs. */
+/** Joins the moves from one place into one line, because a pool that is shared by weight may have hundreds of POPs. */
 function joinMoves(moves: readonly PartialMove[]): PartialMove {
   const places = moves.toSorted((a, b) => b.part - a.part).map(({ to }) => to);
   const part = moves.reduce((sum, move) => sum + move.part, 0);
   return { from: moves[0]!.from, to: listText(places, NAMED_MAX), part };
 }
 
-/** Returns what `parts` has beyond `others`. Two endpoints must agree in data and id, since one address may be at several POPs. */
+/**
+ * Returns the presence that `parts` has beyond `others`. Two endpoints must agree in data and id, since one address may be
+ * at several POPs; a record matches by its data alone. An endpoint keeps at most its fraction in `staying`.
+ */
 function subtractKept(
   parts: readonly AnswerPart[],
   others: readonly AnswerPart[],

@@ -100,6 +100,7 @@ function weighCohort({ before, after, clients }: Cohort, group: Clients): Weight
   return { before, after, clients, group, part };
 }
 
+/** Equal outcomes can still give other answers: with other records (UNSTEERED), a new hash, or a refusal on one side. */
 const keepsAnswers = ({ before, after, group }: WeightedCohort, hashing: Hashing): boolean =>
   before === after && before !== UNSTEERED && hashing !== "new" && group.refusingSide === null;
 
@@ -119,7 +120,10 @@ function findHashing([old, next]: Pair<Scene>, [from, to]: Pair<string | null>):
   return compareHashing([old.find(from).structure.policy, next.find(to).structure.policy]);
 }
 
-/** A client counts once, with the type whose answer changes most. */
+/**
+ * A client counts once, with the type whose answer changes most. The main type is the first of a name that is steered on
+ * both sides. Other moves name their type, as in `fra (AAAA)`.
+ */
 function listCohortMoves(
   { names, sources, types }: Case,
   { before, after, group }: WeightedCohort,

@@ -70,8 +70,8 @@ const PLAIN_LOAD = [null, 1] as const;
 type Endpoints = EndpointIndex["endpoints"];
 
 /**
- * Returns the summed capacity of the endpoints, and those whose load counts against it. The
- * addresses of a host name get the load, and their host endpoint has the capacity.
+ * Returns the summed capacity of the endpoints, and those whose load counts against it. An endpoint that is a host name
+ * has the capacity, but the load is at one further endpoint for each of its addresses. `writtenId` gives all these its id.
  */
 function sumEndpointCapacities(endpoints: Endpoints, resource: string | null) {
   const withCapacity = endpoints.filter(

@@ -74,7 +74,7 @@ export function parseQueryList(text: string): QueryList {
   return { clients: counter.clients(), skipped };
 }
 
-/** A quoted number stays one word, with points between its thousands: "1,234" gives 1.234. */
+/** Commas separate words, except in a quoted number: "1,234" becomes 1.234, which `parseCount` reads as 1234. */
 function splitIntoWords(line: string): string[] {
   const unquoted = line.replace(/"([^"]*)"/g, (_, field: string) =>
     /^[\d.,\s']+$/.test(field) ? ` ${field.replace(/[,\s']/g, ".")} ` : ` ${field} `,

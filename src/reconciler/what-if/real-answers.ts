@@ -15,13 +15,18 @@ import { type Trial, usesServerLocation } from "./trial.ts";
 /** For a name without steering, returns its data, or the steered name that a CNAME or a wildcard leads to. */
 export function resolveUnsteered(trial: Trial, owner: string, type: string): Source {
   const { name, data } = trial.records(owner, type);
-  if (trial.select({ owner: name, types: [type], policy: "" }, null) === null) return { data };
+  // `select` asks the kernel, and ignores `policy`.
+  const isSteered = trial.select({ owner: name, types: [type], policy: "" }, null) !== null;
+  if (!isSteered) return { data };
 
   const ofType = trial.names.filter(({ types }) => types.includes(type));
   return findSteered(ofType, name) ?? findSteered(trial.names, name) ?? { data };
 }
 
-/** Returns `count` clients at most, each of which stands for an equal part of all. */
+/**
+ * Returns `count` clients at most, each of which stands for an equal part of all. For 2, it takes those at which the running
+ * sum of the parts passes 25 % and 75 %. So a large client may be taken several times.
+ */
 export function thinOut(clients: readonly SampleClient[], count: number): readonly SampleClient[] {
   if (clients.length <= count) return clients;
 

@@ -55,6 +55,10 @@ export function createSampler(
   };
 }
 
+/**
+ * Divides the IPv4 addresses into ranges: range i begins at `starts[i]`. Its leaf, `leaves[i]`, has the region in the low
+ * 16 bits, and above them the kind of data that has placed it.
+ */
 type Partition = Pick<MapNetworks, "starts" | "leaves">;
 
 /** Picks about `count` clients. A first walk measures the cells, and a second picks addresses from them. */
@@ -64,7 +68,8 @@ export function sampleClients(
   admitted: Admitted = [],
 ): readonly MappedClient[] {
   const isUsedLeaf = createUsedLeafTest(geoMaps.map(({ leaves }) => leaves));
-  // The `allowQuery` lists of a private zone act as one more map. Only the addresses in them count as used then.
+  // The `allowQuery` lists of a private zone act as one more map. Only the addresses in them count as used then:
+  // those whose last leaf is not 0.
   const accessMap = partitionByLists(admitted);
   const maps = accessMap === null ? geoMaps : [...geoMaps, accessMap];
   const isUsed = (leaves: readonly number[]): boolean =>

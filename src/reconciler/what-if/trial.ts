@@ -116,8 +116,8 @@ export function tryConfig(
   const bounds = findCheckoutBounds(config, distrust);
   const options = { atMs, served, databases, stateFolder, bounds, allUp: true };
   const { compiled, faults } = compileAll(config, options);
-  // A comparison of databases ignores broken strategies. POPs are then ranked by distance, as in a
-  // server.
+  // `databases` is set only to compare two geographic databases. That comparison ignores broken
+  // strategies, and ranks POPs by distance then, as a server does.
   const refusesFailedStrategy = databases === undefined;
   return {
     trial: compiled === null ? null : createTrial(compiled, { refusesFailedStrategy }),
@@ -164,7 +164,7 @@ function createTrial(compiled: Compiled, { refusesFailedStrategy, homes }: Trial
     compiled.feed({ kind: "tick", now });
   };
 
-  /** Runs the strategies, as a server does every few seconds. */
+  /** Runs the strategies (the operator's code that ranks POPs), as a server does every few seconds. */
   const score = async (): Promise<Refused | null> => {
     const before = core.scores;
     const refusal = await strategies.score();
@@ -312,7 +312,7 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
   };
 }
 
-/** Forces the POPs, pools or endpoints down, as a command ("verb") would. */
+/** Returns the states that force the POPs, pools or endpoints down, as a command ("verb") would. */
 function createDownStates({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
   const configured = listConfiguredSubjects(loaded.state);
   const states: ForcedState[] = [];

@@ -67,8 +67,8 @@ const SCOPE_QUERIES_MIN = 24;
 export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Refusal> {
   const atMs = request.atMs ?? undefined;
   const { databases, distrust } = request;
-  // If `after` has replaced databases, `before` gets an empty map. It replaces nothing, but
-  // likewise compiles only the zones with steered names.
+  // With the option `databases`, only the zones with steered names are compiled. So if `after` has
+  // it, `before` gets an empty one, which replaces no file.
   const before = tryConfig(request.before, atMs, {
     served: true,
     databases: databases && new Map(),
@@ -104,7 +104,8 @@ async function compareTried(
 
   const [old, next] = trials.map(({ compiled }) => compiled.loaded.state);
   const versions = [toNamedVersion(trials[0]), toNamedVersion(trials[1])] as const;
-  // A new database concerns the users behind the listed resolvers too, who can be anywhere.
+  // A comparison of databases treats all zones as public, because the users behind the resolvers in `allowQuery` can be
+  // anywhere.
   const findAdmitted = createAdmittedFinder(request.databases === undefined ? [old!, next!] : []);
   const cases = findCases(versions, findAdmitted);
   const mapRefusal = refuseUnbuiltMaps([before, after], cases, request);
@@ -127,7 +128,7 @@ async function compareTried(
   }
 
   const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
-  // The cases show neither names without steering, nor rules with keys.
+  // The cases show a changed `allowQuery` only for steered names and rules with addresses, so it gets warnings too.
   const accessLines = findAccessHarms(old!, next!.zones);
   const warnings = [...lookupLines, ...accessLines, ...(roundTrips?.warnings ?? [])];
 
