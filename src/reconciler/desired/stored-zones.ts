@@ -215,11 +215,13 @@ function listMergeWrites(
   { step: { past }, unsettled }: LiveCache,
   mayAdopt: (apex: string) => boolean,
 ): Put[] {
+  // Another server has merged the rows with a later revision, which these writes would undo.
   if (past.isBehind) return [];
 
   const writes = [...past.fileWrites];
   for (const [apex, { row, pastText, isAdopted, hidesRecords }] of unsettled) {
     // An edit that names a zone of the API may be a mistake. While the old row stays, undoing the edit brings the zone back.
+    // It stays for good if the edit makes a primary a secondary (`hidesRecords`), since the new row would cost its records.
     const isAdoptedByEdit = isAdopted && past.step.isEdit;
     if (isAdoptedByEdit && (hidesRecords || !mayAdopt(apex))) continue;
     writes.push(putStoredZone(apex, row));
@@ -292,6 +294,7 @@ function replaceRows(cache: LiveCache): boolean {
     ...listStoredZones(reader),
     knownFiles: readKnownFiles(reader, ZONES_PAST_SCOPE),
   }));
+  // A new merge changes what the rows mean, even if they are the same.
   let hasChanged = knownFiles.mergedAt !== (cache.knownFiles?.mergedAt ?? 0);
   setKnownFiles(cache, knownFiles);
 
@@ -317,7 +320,7 @@ function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean
   else cache.rows.set(apex, row);
   cache.unsettled.delete(apex);
 
-  // For a new export, the step lists the changes made since, and this may be one more.
+  // A new export is merged with the zones that were changed after it was written, and this may be one more.
   if (cache.step.past.step.exportedAt !== undefined) cache.isStepOutdated = true;
   cache.outdated.add(apex);
   return true;
