@@ -179,6 +179,36 @@ struct Hints {
   uint32_t given;         // One bit for each family whose pick included that endpoint.
 };
 
+// The lists of the table in force, as absolute refs (xdp/near.hh).
+struct TableLists {
+  uint32_t maps;
+  uint32_t plan_rows;
+  uint32_t steering;
+  uint32_t policies;
+  uint32_t endpoints;
+};
+
+// The header of a zone, with absolute refs.
+struct ZoneFacts {
+  uint32_t apex;
+  uint32_t apex_size;
+  uint32_t apex_labels;
+  uint32_t flags;
+  uint32_t tally;
+  uint32_t shards;
+  uint32_t shard_shift;  // A mixed hash, shifted right by this, is the number of its shard.
+  uint32_t policies;
+};
+
+// A map and its lists for IPv4, as absolute refs.
+struct MapLists {
+  uint32_t number;  // 1 plus its index in the directory; 0 for none.
+  uint32_t ref;
+  uint32_t v4_buckets;
+  uint32_t v4_keys;
+  uint32_t v4_leaves;
+};
+
 // A client whose network is prefetched (xdp/locate.hh): the first 32 bits of its address, and the
 // absolute refs of what the lookup of its family reads.
 struct FetchedClient {
@@ -219,16 +249,13 @@ struct Lane {
   uint16_t unsampled;   // Queries until the next check whether a sample is due.
   uint16_t sample_gap;  // The value that `unsampled` last started from.
 
-  // The "near" zone: that of the last name, cached to save the search for the next (xdp/near.hh).
-  // It is valid only for the root and epoch in which it was found.
-  uint32_t near_root;
-  uint32_t near_epoch;
-  uint32_t near_zone;
-  uint32_t near_apex;    // Absolute ref of its apex.
-  uint32_t near_size;    // Octets of the apex.
-  uint32_t near_labels;  // Labels of the apex.
+  // What is remembered of the table from one packet to the next (xdp/near.hh).
+  TableLists lists;
+  ZoneFacts facts;       // Of the zone that was entered last.
+  MapLists map;          // The map that was used last.
+  uint32_t near_zone;    // The zone of `facts` if it has the last name, else 0.
   uint32_t near_hash;    // Hash of the apex.
-  uint32_t near_depths;  // Bit n is set if n exceeds `near_labels`, and some apex has n labels.
+  uint32_t near_depths;  // Bit n is set if n exceeds its labels, and some apex has n labels.
   uint32_t is_near;      // 1 if the current name is in that zone.
 
   // The question. Name, labels and hashes describe the current name, which changes when aliases are
@@ -264,18 +291,20 @@ struct Lane {
 
   // The result of the lookup.
   uint32_t zone;
-  uint32_t zone_tally;  // Zone.tally of the question's zone.
-  uint32_t apex_label;  // Label where the apex begins.
-  uint32_t shard;       // Shard that was searched last, or is to be searched.
-  uint32_t mixed;       // Mixed hash of the current name.
-  uint32_t node;        // Absolute ref of the node that answers.
-  uint32_t home;        // Its shard.
-  uint32_t encloser;    // Label where the closest encloser begins; 0 if the name exists.
-  uint32_t is_made;     // 1 if the current name is answered from a wildcard.
-  uint32_t found;       // Absolute ref of the RRsetRef that answers.
-  uint32_t is_alias;    // 1 if that is a CNAME instead of the queried type.
-  uint32_t task;        // What to write next: a task_ constant of xdp/respond.hh.
-  uint32_t result;      // Offset in Counters of the lookup's result, such as `hit`; 0 for none.
+  uint32_t zone_tally;   // Zone.tally of the question's zone.
+  uint32_t apex_label;   // Label where the apex begins.
+  uint32_t shard;        // Shard that was searched last, or is to be searched.
+  uint32_t mixed;        // Mixed hash of the current name.
+  uint32_t node;         // Absolute ref of the node that answers.
+  uint32_t home;         // Its shard.
+  uint32_t encloser;     // Label where the closest encloser begins; 0 if the name exists.
+  uint32_t is_made;      // 1 if the current name is answered from a wildcard.
+  uint32_t found;        // Absolute ref of the RRsetRef that answers.
+  uint32_t found_flags;  // Its flags.
+  uint32_t found_data;   // Its data.
+  uint32_t is_alias;     // 1 if that is a CNAME instead of the queried type.
+  uint32_t task;         // What to write next: a task_ constant of xdp/respond.hh.
+  uint32_t result;       // Offset in Counters of the lookup's result, such as `hit`; 0 for none.
   uint32_t rcode;
 
   // Aliases.
@@ -303,8 +332,7 @@ struct Lane {
   uint32_t owner_hash;  // Hash of the labels read from an entry's key.
 
   // Steering.
-  // Only for prefetching: the map and the shard that were used last, and the client in that map.
-  uint32_t last_map;
+  // Only for prefetching: the size of the shard that was used last, and the client in `map`.
   uint32_t last_slot_mask;
   FetchedClient fetched;
   // The address that is located and hashed: the client subnet, or else the sender.
@@ -317,8 +345,10 @@ struct Lane {
   uint32_t has_cap;  // 1 if the policy has nothing for this client. It caps the TTL of the NODATA.
   // The scope prefix length of the response's client subnet.
   uint32_t scope;
-  uint32_t policies;  // Absolute ref of the list of all policies.
-  uint32_t policy;    // Absolute ref.
+  uint32_t policy;  // Absolute ref.
+  uint32_t policy_flags;
+  uint32_t policy_seed;
+  uint32_t sticky_bits;  // The client is cut to this prefix length before it is hashed.
   // The policy for which the client was located, or 0, and the scope that this gave.
   uint32_t located;
   uint32_t located_scope;
@@ -326,8 +356,10 @@ struct Lane {
   uint32_t is_tailored;  // 1 if the client's subnet has decided the region.
   uint32_t row;          // The plan row of the policy for `region`.
   uint32_t branch;       // Number of the policy or branch that `row` belongs to.
-  uint32_t settings;     // The row's settings, which are read only once.
   uint32_t ttl;          // The row's TTL, in wire order.
+  uint32_t settings;     // Its settings.
+  uint32_t state;        // Its state, with the stage.
+  uint32_t row_tally;    // Its counters.
   uint32_t stepped;      // Steps that a round-robin cursor took for this answer.
   uint32_t stepped_row;  // The row of that cursor.
   uint32_t step;         // The cursor's value after the last of those steps.
@@ -335,7 +367,6 @@ struct Lane {
   uint32_t groups[plan_entries_max];  // The row's entries for the groups that serve `kind`.
   // The family that is picked: 0 for A, 1 for AAAA, 2 for CNAME.
   uint32_t kind;
-  uint32_t endpoints;  // Absolute ref of the list of all endpoints.
   uint32_t tally;      // Index into the tallies, plus 1; 0 for none.
   uint32_t tally_end;  // The greatest `tally` so far. The loader reads no further.
   // The number of candidate endpoints.

@@ -23,7 +23,7 @@ AZIMUTH_INLINE uint32_t& home_at(Lane* lane, uint32_t place) {
 AZIMUTH_INLINE uint32_t full_weight_of(Lane* lane, uint32_t member) {
   const uint32_t index = plan_word(member + offsetof(GroupMember, endpoint) / 4);
   const uint32_t weight =
-      table_at<Endpoint>(lane->endpoints + index * uint32_t{sizeof(Endpoint)}).weight;
+      table_at<Endpoint>(lane->lists.endpoints + index * uint32_t{sizeof(Endpoint)}).weight;
   return weight == 0 ? 1 : weight;
 }
 

@@ -121,8 +121,10 @@ AZIMUTH_INLINE Reason read_query(Lane* lane) {
 // Builds the sections of the answer in the lane. Returns `go_on`, `is_shed`, or a reason to pass.
 AZIMUTH_INLINE Reason answer(Lane* lane) {
   const auto& control = load<const volatile ControlBlock>(value_of<MapNumber::control>());
-  lane->root = control.root;
-  lane->epoch = control.epoch;
+  // The publisher stores the root first, so this root is at least as new as the epoch.
+  const uint32_t epoch = control.epoch;
+  const uint32_t root = control.root;
+  if (((root ^ lane->root) | (epoch ^ lane->epoch)) != 0) enter_table(lane, root, epoch);
 
   const Reason query_reason = read_query(lane);
   // The interval is 0 unless this processor has a budget (triage.hh). Shed even the queries that

@@ -69,7 +69,7 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
 // Returns 1 plus the index of the secret that made the request's cookie, or 0 if the cookie is
 // invalid or expired.
 AZIMUTH_STEP find_secret(Lane* lane, uint32_t age) {
-  if (lane == nullptr || lane->cookie_size != cookie_size) return 0;
+  if (lane == nullptr) return 0;
   // The three words of a cookie are: client cookie; version, reserved octets and time; hash.
   if ((lane->cookie[1] & 0xff) != cookie_version) return 0;
   // The age is negative if the cookie was made by a server whose clock is ahead.
@@ -104,7 +104,7 @@ AZIMUTH_STEP check_cookie(Lane* lane) {
   lane->hashed[3] = swap64(lane->asker_low);
   lane->hashed[4] = 0;
 
-  const uint32_t secret = find_secret(lane, age);
+  const uint32_t secret = lane->cookie_size == cookie_size ? find_secret(lane, age) : 0;
   lane->is_proved = secret != 0 ? 1 : 0;
   // A client cookie alone is not invalid: it is counted as none.
   const uint32_t failure_counter = lane->cookie_size == cookie_size

@@ -184,7 +184,7 @@ AZIMUTH_STEP find_owner(Lane* lane, uint32_t ref, uint32_t size) {
   if (left != 0) return 0;
   // Set up as much of the current name as probe_node reads for label 0.
   lane->hash[0] = lane->owner_hash;
-  lane->name_size = size + segment_at<Zone>(lane->zone).apex_size;
+  lane->name_size = size + lane->facts.apex_size;
   return probe_node(lane, 0, 0);
 }
 
@@ -307,8 +307,8 @@ AZIMUTH_STEP prove_wildcard(Lane* lane, uint32_t number) {
     if (loaded != go_on) return loaded;
   }
 
-  lane->zone = expansion.zone;
-  lane->apex_label = lane->label_count - segment_at<Zone>(expansion.zone).apex_labels;
+  if (lane->zone != expansion.zone) enter_zone(lane, expansion.zone);
+  lane->apex_label = lane->label_count - lane->facts.apex_labels;
   lane->is_secure = 1;
   // Cover the next closer name, which is one label longer than the closest encloser.
   return write_covering(lane, expansion.encloser - 1u, 0);
@@ -326,7 +326,7 @@ AZIMUTH_INLINE Reason prove_wildcards(Lane* lane) {
     if (proved != go_on) return proved;
   }
 
-  lane->zone = zone;
+  if (lane->zone != zone) enter_zone(lane, zone);
   lane->is_secure = is_secure;
   return go_on;
 }

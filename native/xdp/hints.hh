@@ -6,11 +6,10 @@
 // parameter, or a record up to its parameters. If the RRset does not fit, the query is passed to
 // the sockets. Start at `answer_hinted`, at the end. Twin of src/serving/answer/hints.ts.
 //
-// The writer is a state machine in `lane->hints`. It returns to `answer_hinted` whenever a hint
-// needs a pick, and resumes afterwards. eBPF limits the depth of calls, and this way `pick` has as
-// much depth left as for an address query. `from` is the table offset of the next piece, `end` the
-// end of its record there, `record` that record's message offset (0 before the first), and `left`
-// the number of records not yet begun.
+// The writer is a state machine in `lane->hints`, which returns to `answer_hinted` after each piece.
+// eBPF limits the depth of calls, and this way a pick has as much depth left as for an address
+// query. `from` is the table offset of the next piece, `end` the end of its record there, `record`
+// that record's message offset (0 before the first), and `left` the number of records not yet begun.
 #pragma once
 #include "xdp/lookup.hh"
 #include "xdp/steer.hh"
@@ -20,12 +19,10 @@ namespace azimuth::xdp {
 // Octets of a parameter in front of its value, and of RDATA in front of the target.
 constexpr uint32_t param_head_size = 4;
 constexpr uint32_t service_target_at = 2;
-// Limits for one RRset: pieces (record headers and parameters), and picks.
-constexpr uint32_t pieces_max = 64;
-constexpr uint32_t hint_picks_max = 8;
-// Not reasons to pass: the current hint needs a pick, or all records are written.
+// The most pieces of one RRset: record headers and parameters.
+constexpr uint32_t pieces_max = 128;
+// Not a reason to pass: the current hint needs a pick.
 constexpr Reason wants_pick = 4;
-constexpr Reason is_written = 5;
 
 AZIMUTH_INLINE uint32_t table_u16(uint32_t ref) { return swap16(table_at<uint16_t>(ref)); }
 // The family of the current hint, numbered like `lane->kind`: 0 for A, 1 for AAAA.
@@ -38,30 +35,27 @@ AZIMUTH_INLINE void lower_hint_ttl(Lane* lane, uint32_t wire) {
 }
 
 // Whether the SVCB or HTTPS RRset is signed in advance.
-AZIMUTH_INLINE bool has_variants(Lane* lane) {
-  return has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants);
-}
+AZIMUTH_INLINE bool has_variants(Lane* lane) { return has(lane->found_flags, RRsetFlag::Variants); }
 
 // Writes the key and length of the current hint. Returns false if it does not fit with `count`
 // addresses.
 AZIMUTH_INLINE bool put_hint_head(Lane* lane, uint32_t count) {
   const uint32_t size = count * hint_width(lane);
   if (!fits(lane, param_head_size + size)) return false;
-  write_u16(lane, lane->at, lane->hints.key);
-  write_u16(lane, lane->at + 2, size);
+  load<uint32_t>(message_at(lane, lane->at)) = swap32(lane->hints.key << 16 | size);
   lane->at += param_head_size;
   return true;
 }
 
 // Writes the addresses of the picked endpoints as the current hint.
-AZIMUTH_STEP put_endpoints(Lane* lane) {
-  if (lane == nullptr || !put_hint_head(lane, lane->picked_count)) return passed_answer;
+AZIMUTH_INLINE Reason put_endpoints(Lane* lane) {
+  if (!put_hint_head(lane, lane->picked_count)) return passed_answer;
   const uint32_t field = hint_kind(lane) == 0 ? offsetof(Endpoint, v4) : offsetof(Endpoint, v6);
   const uint32_t width = hint_width(lane);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answers_max; i += 1) {
     if (i >= lane->picked_count) break;
-    append(lane, lane->picked[i] + field, width);
+    append_short(lane, lane->picked[i] + field, width);
   }
   return go_on;
 }
@@ -87,7 +81,7 @@ AZIMUTH_STEP put_static_hint(Lane* lane, uint32_t rrset) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < records_max; i += 1, record += rr_head_size + width) {
     if (i >= count) break;
-    append(lane, record + rr_head_size, width);
+    append_short(lane, record + rr_head_size, width);
   }
   return go_on;
 }
@@ -125,7 +119,7 @@ AZIMUTH_INLINE Reason put_hint(Lane* lane) {
   if (hints.node == 0 || message_u16(lane, hints.record + rr_head_size) == 0) return go_on;
 
   if (table_at<Node>(hints.node).rrset_count > rrsets_max) return passed_answer;
-  const uint32_t found = find_rrset(hints.node, hint_kind(lane) == 0 ? type_a : type_aaaa);
+  const uint32_t found = find_rrset_inline(hints.node, hint_kind(lane) == 0 ? type_a : type_aaaa);
   if (found == 0) return go_on;
   const auto& ref = table_at<RRsetRef>(found);
   if (!has(ref.flags, RRsetFlag::Steered)) return put_static_hint(lane, hints.shard + ref.data);
@@ -143,14 +137,14 @@ AZIMUTH_INLINE Reason put_hint(Lane* lane) {
 
 AZIMUTH_INLINE Reason copy_piece(Lane* lane, uint32_t size) {
   if (!fits(lane, size)) return passed_answer;
-  append(lane, lane->hints.from, size);
+  if (size <= short_size_max) append_short(lane, lane->hints.from, size);
+  else append(lane, lane->hints.from, size);
   lane->hints.from += size;
   return go_on;
 }
 
 // Copies the next record up to its parameters.
-AZIMUTH_STEP begin_service(Lane* lane) {
-  if (lane == nullptr) return passed_answer;
+AZIMUTH_INLINE Reason begin_service(Lane* lane) {
   Hints& hints = lane->hints;
   hints.left -= 1;
   hints.record = lane->at;
@@ -169,17 +163,20 @@ AZIMUTH_STEP begin_service(Lane* lane) {
   return passed_name;
 }
 
+// Sets the owner of the current record, and its RDLENGTH, which the hints have changed.
+AZIMUTH_INLINE void end_service(Lane* lane) {
+  uint8_t* record = message_at(lane, lane->hints.record);
+  load<uint16_t>(record) = swap16(pointer | label_pos(lane, 0));
+  load<uint16_t>(record + 10) = swap16(lane->at - lane->hints.record - rr_head_size);
+}
+
 // Writes the next parameter, or ends the current record and begins the next one.
 AZIMUTH_STEP put_piece(Lane* lane) {
   if (lane == nullptr) return passed_answer;
   Hints& hints = lane->hints;
   if (hints.from >= hints.end) {
-    if (hints.record != 0) {
-      // Set the owner, and the RDLENGTH, which the hints have changed.
-      write_u16(lane, hints.record, pointer | label_pos(lane, 0));
-      write_u16(lane, hints.record + 10, lane->at - hints.record - rr_head_size);
-    }
-    return hints.left == 0 ? is_written : begin_service(lane);
+    if (hints.record != 0) end_service(lane);
+    return begin_service(lane);
   }
 
   hints.key = table_u16(hints.from);
@@ -192,21 +189,9 @@ AZIMUTH_STEP put_piece(Lane* lane) {
   return put_hint(lane);
 }
 
-// Writes until a hint needs a pick, or to the end.
-AZIMUTH_STEP put_pieces(Lane* lane) {
-  if (lane == nullptr) return passed_answer;
-  AZIMUTH_ROLLED
-  for (uint32_t i = 0; i < pieces_max; i += 1) {
-    const Reason put = put_piece(lane);
-    if (put != go_on) return put;
-  }
-  return passed_answer;
-}
-
 // Writes the picked endpoints as the current hint. The answer gets the lowest TTL and the longest
 // ECS scope of all picks (H2 of src/serving/answer/hints.ts).
-AZIMUTH_STEP put_picked_hint(Lane* lane) {
-  if (lane == nullptr) return passed_answer;
+AZIMUTH_INLINE Reason put_picked_hint(Lane* lane) {
   Hints& hints = lane->hints;
   hints.picks += 1;
   hints.all_down |= lane->all_down;
@@ -233,23 +218,32 @@ AZIMUTH_STEP put_picked_hint(Lane* lane) {
   return put_single(lane);
 }
 
+// Picks the endpoints of the current hint, and writes them.
+AZIMUTH_STEP pick_hint(Lane* lane) {
+  if (lane == nullptr) return passed_steering;
+  // With variants, only one of the picked endpoints will be used.
+  const Reason picked = pick(lane, lane->hints.policy, lane->hints.name, has_variants(lane));
+  return picked == go_on ? put_picked_hint(lane) : picked;
+}
+
 // Starts the state machine at the first record of the RRset that was found.
-AZIMUTH_STEP begin_hints(Lane* lane) {
-  if (lane == nullptr) return 0;
-  const uint32_t rrset = lane->home + table_at<RRsetRef>(lane->found).data;
+AZIMUTH_INLINE void begin_hints(Lane* lane) {
+  const uint32_t rrset = lane->home + lane->found_data;
   lane->hints = {};
   lane->hints.left = table_at<RRset>(rrset).count;
   lane->hints.from = rrset + sizeof(RRset);
   lane->hints.ttl = swap32(table_at<uint32_t>(lane->hints.from + 6));
   lane->answers += lane->hints.left;
-  return 0;
 }
 
-// Applies the TTL and the scope of all hints to the RRset written at `from`.
-AZIMUTH_STEP end_hints(Lane* lane, uint32_t from) {
-  if (lane == nullptr) return passed_answer;
+// Ends the last record, and applies the TTL and the scope of all hints to the RRset.
+AZIMUTH_INLINE Reason end_hints(Lane* lane) {
+  const uint32_t from = lane->targets_at;
+  end_service(lane);
   const Hints& hints = lane->hints;
-  cap_ttls(lane, from, hints.ttl);
+  // All records of an RRset have the TTL of the first.
+  if (hints.ttl < swap32(load<uint32_t>(message_at(lane, from + 6))))
+    cap_ttls(lane, from, hints.ttl);
   if (hints.picks == 0) return go_on;
   // The lane can count only one steered RRset for an answer, as in `steer`.
   if (lane->steered != 0) return passed_steering;
@@ -259,18 +253,15 @@ AZIMUTH_STEP end_hints(Lane* lane, uint32_t from) {
   return go_on;
 }
 
-// Writes the RRset found with its hints into the answer section.
+// Writes the RRset found with its hints into the answer section, from `lane->targets_at` on.
 AZIMUTH_INLINE Reason answer_hinted(Lane* lane) {
-  const uint32_t from = lane->at;
   begin_hints(lane);
   AZIMUTH_ROLLED
-  for (uint32_t i = 0; i <= hint_picks_max; i += 1) {
-    Reason reason = put_pieces(lane);
-    if (reason != wants_pick) return reason == is_written ? end_hints(lane, from) : reason;
-    // The last argument says that only one of the picked endpoints will be used.
-    reason = pick(lane, lane->hints.policy, lane->hints.name, has_variants(lane));
-    if (reason == go_on) reason = put_picked_hint(lane);
+  for (uint32_t i = 0; i < pieces_max; i += 1) {
+    Reason reason = put_piece(lane);
+    if (reason == wants_pick) reason = pick_hint(lane);
     if (reason != go_on) return reason;
+    if (lane->hints.from >= lane->hints.end && lane->hints.left == 0) return end_hints(lane);
   }
   return passed_answer;
 }

@@ -10,7 +10,7 @@
 // 28 steps there would be 2^28 paths, and the verifier walks them all.
 #pragma once
 #include "src/map_slices.hh"
-#include "xdp/bpf.hh"
+#include "xdp/near.hh"
 
 namespace azimuth::xdp {
 
@@ -42,8 +42,8 @@ AZIMUTH_INLINE uint32_t search_networks(Range range, Distance distance) {
 }
 
 // The counts of an IPv4 address, for read_range.
-AZIMUTH_INLINE uint32_t find_v4_counts(uint32_t map, const Map& head, uint32_t address) {
-  return map + head.v4_buckets + (address >> 16) * 4;
+AZIMUTH_INLINE uint32_t find_v4_counts(const MapLists& map, uint32_t address) {
+  return map.v4_buckets + (address >> 16) * 4;
 }
 
 // Those of the IPv6 address that begins with `high`: of its slice, if its bucket is divided.
@@ -57,15 +57,13 @@ AZIMUTH_INLINE uint32_t find_v6_counts(uint32_t map, const Map& head, uint32_t h
          (count_slice_words(bucket.first + 1) + find_slice(high, slices)) * 4;
 }
 
-AZIMUTH_INLINE uint32_t locate_v4(uint32_t map, uint32_t address) {
-  const auto& head = segment_at<Map>(map);
+AZIMUTH_INLINE uint32_t locate_v4(const MapLists& map, uint32_t address) {
   // A key is the low half of a network's first address.
-  const uint32_t keys = map + head.v4_keys;
-  const uint32_t leaves = map + head.v4_leaves;
+  const uint32_t keys = map.v4_keys;
   const uint64_t next_key = (address & 0xffff) + 1;
   const auto distance = [&](uint32_t i) { return table_at<uint16_t>(keys + i * 2) - next_key; };
-  return table_word(leaves,
-                    search_networks(read_range(find_v4_counts(map, head, address)), distance));
+  const uint32_t network = search_networks(read_range(find_v4_counts(map, address)), distance);
+  return table_word(map.v4_leaves, network);
 }
 
 // `client_high` and `client_low` are the first and the second 32 bits of the address. `highs` and
@@ -134,16 +132,15 @@ AZIMUTH_INLINE void set_client(Lane* lane, uint64_t high, uint64_t low, uint32_t
 // These two prefetch what the client's lookup reads first and second. They assume the map that was
 // used last, ignore embedded IPv4, and change no result.
 AZIMUTH_INLINE void fetch_counts(Lane* lane) {
-  const uint32_t map = lane->last_map;
-  const auto& head = segment_at<Map>(map);
+  const MapLists& map = lane->map;
   const bool has_subnet = lane->ecs_family != 0;
   const auto high = static_cast<uint32_t>((has_subnet ? lane->ecs_high : lane->asker_high) >> 32);
   if (has_subnet ? lane->ecs_family == 1 : lane->family == 4) {
-    lane->fetched = {high, find_v4_counts(map, head, high), map + head.v4_keys, 2,
-                     map + head.v4_leaves};
+    lane->fetched = {high, find_v4_counts(map, high), map.v4_keys, 2, map.v4_leaves};
   } else {
-    lane->fetched = {high, find_v6_counts(map, head, high), map + head.v6_high, 4,
-                     map + head.v6_leaves};
+    const auto& head = segment_at<Map>(map.ref);
+    lane->fetched = {high, find_v6_counts(map.ref, head, high), map.ref + head.v6_high, 4,
+                     map.ref + head.v6_leaves};
   }
   fetch_word(lane->fetched.counts, 0);
 }
@@ -158,19 +155,19 @@ AZIMUTH_INLINE void fetch_network(Lane* lane) {
 }
 
 // Returns the leaf of the query's client subnet.
-AZIMUTH_INLINE uint32_t locate_subnet(Lane* lane, uint32_t map) {
+AZIMUTH_INLINE uint32_t locate_subnet(Lane* lane) {
   const uint32_t family = lane->ecs_family == 1 ? 4 : 6;
   set_client(lane, lane->ecs_high, lane->ecs_low, family, lane->ecs_source);
-  if (lane->client_family == 4) return locate_v4(map, lane->client_high);
-  return locate_v6(map, lane->client_high, lane->client_low);
+  if (lane->client_family == 4) return locate_v4(lane->map, lane->client_high);
+  return locate_v6(lane->map.ref, lane->client_high, lane->client_low);
 }
 
 // Returns the leaf of the query's source address.
-AZIMUTH_INLINE uint32_t locate_resolver(Lane* lane, uint32_t map) {
+AZIMUTH_INLINE uint32_t locate_resolver(Lane* lane) {
   const uint32_t family = lane->family;
   set_client(lane, lane->asker_high, lane->asker_low, family, family == 4 ? 32 : 128);
-  if (lane->client_family == 4) return locate_v4(map, lane->client_high);
-  return locate_v6(map, lane->client_high, lane->client_low);
+  if (lane->client_family == 4) return locate_v4(lane->map, lane->client_high);
+  return locate_v6(lane->map.ref, lane->client_high, lane->client_low);
 }
 
 }  // namespace azimuth::xdp

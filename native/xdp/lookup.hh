@@ -18,9 +18,9 @@ namespace azimuth::xdp {
 // A query for a node with more RRsets is passed.
 constexpr uint32_t rrsets_max = 32;
 
-// The top `bits` of a mixed hash.
-AZIMUTH_INLINE uint32_t shard_number(uint32_t mixed, uint32_t bits) {
-  return static_cast<uint32_t>(uint64_t{mixed} >> ((32 - bits) & 63));
+// The ref of the shard for a mixed hash. `shift` is 32 less the bits that number the shards.
+AZIMUTH_INLINE uint32_t find_shard(uint32_t list, uint32_t mixed, uint32_t shift) {
+  return table_word(list, static_cast<uint32_t>(uint64_t{mixed} >> (shift & 63)));
 }
 
 // The zone whose apex is the suffix that begins with `label`; 0 for none.
@@ -33,7 +33,7 @@ AZIMUTH_STEP probe_zone(Lane* lane, uint32_t label) {
   const uint32_t size = lane->name_size - name_at;
 
   const uint32_t shard =
-      table_word(lane->root + directory.index_shards, shard_number(mixed, directory.index_bits));
+      find_shard(lane->root + directory.index_shards, mixed, 32 - directory.index_bits);
   const auto& index = segment_at<IndexShard>(shard);
   const uint32_t slots = shard + sizeof(Segment) + sizeof(IndexShard);
   const uint32_t mask = index.slot_count - 1;
@@ -60,8 +60,7 @@ constexpr uint32_t star_label = star << 8 | 1;
 
 // Sets `lane->shard` to the shard of the zone found that would hold a name with this mixed hash.
 AZIMUTH_INLINE void enter_shard(Lane* lane, uint32_t mixed) {
-  const auto& zone = segment_at<Zone>(lane->zone);
-  lane->shard = table_word(lane->zone + zone.shards, shard_number(mixed, zone.shard_bits));
+  lane->shard = find_shard(lane->facts.shards, mixed, lane->facts.shard_shift);
 }
 
 constexpr uint32_t slots_at = sizeof(Segment) + sizeof(ZoneShard);
@@ -88,7 +87,7 @@ AZIMUTH_INLINE uint32_t probe_shard(Lane* lane, uint32_t hash, uint32_t mixed, u
     [[maybe_unused]] const uint8_t last =
         reinterpret_cast<const volatile uint8_t*>(&node)[cache_line_size - 1];
     const uint32_t name_at = lane->label_at[below<32>(label)];
-    const uint32_t size = lane->name_size - segment_at<Zone>(lane->zone).apex_size - name_at;
+    const uint32_t size = lane->name_size - lane->facts.apex_size - name_at;
     // A node's owner is stored without the apex, after its RRsetRefs. The label `*` adds 2 octets.
     if (node.owner_size != size + stars * 2) continue;
     uint32_t owner = shard + target + sizeof(Node) + node.rrset_count * uint32_t{sizeof(RRsetRef)};
@@ -118,7 +117,7 @@ AZIMUTH_INLINE void begin_lookup(Lane* lane) {
   enter_shard(lane, mixed);
   fetch_word(lane->shard + slots_at, (mixed & lane->last_slot_mask) * (sizeof(Slot) / 4));
   fetch_word(lane->shard + sizeof(Segment), 0);
-  if (lane->last_map != 0) fetch_counts(lane);
+  if (lane->map.number != 0) fetch_counts(lane);
 }
 
 // The longest apex that the name ends in; 0 for none.
@@ -133,7 +132,7 @@ AZIMUTH_STEP search_zone(Lane* lane) {
     if ((depths >> ((count - label) & 31) & 1) == 0) continue;
     const uint32_t zone = probe_zone(lane, label);
     if (zone == 0) continue;
-    lane->zone = zone;
+    enter_zone(lane, zone);
     lane->apex_label = label;
     // Cache the zone for the next query (near.hh).
     keep_near(lane, label, depths);
@@ -148,12 +147,12 @@ AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   // `is_near`: the name is in the zone that this lane has cached (near.hh).
   if (lane->is_near != 0) {
     lane->zone = lane->near_zone;
-    lane->apex_label = lane->label_count - lane->near_labels;
+    lane->apex_label = lane->label_count - lane->facts.apex_labels;
   } else if (search_zone(lane) == 0) {
     return passed_zone;
   }
 
-  const uint32_t flags = segment_at<Zone>(lane->zone).flags;
+  const uint32_t flags = lane->facts.flags;
   // The sockets check the clients of a private zone.
   if (has(flags, ZoneFlag::Expired) || has(flags, ZoneFlag::Private)) return passed_zone;
   // `is_secure`: the answer needs signatures and proofs.
@@ -164,12 +163,13 @@ AZIMUTH_INLINE Reason find_zone(Lane* lane) {
 
 // RRsetRef of `type` at a node; 0 for none.
 AZIMUTH_INLINE uint32_t find_rrset_inline(uint32_t node, uint32_t type) {
-  const uint32_t count = table_at<Node>(node).rrset_count;
+  const Node& head = table_at<Node>(node);
+  const uint32_t count = head.rrset_count;
+  const auto* refs = reinterpret_cast<const RRsetRef*>(&head + 1);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < rrsets_max; i += 1) {
     if (i >= count) break;
-    const uint32_t at = node + sizeof(Node) + i * uint32_t{sizeof(RRsetRef)};
-    if (table_at<RRsetRef>(at).type == type) return at;
+    if (refs[i].type == type) return node + sizeof(Node) + i * uint32_t{sizeof(RRsetRef)};
   }
   return 0;
 }
@@ -226,7 +226,7 @@ AZIMUTH_STEP find_cut(Lane* lane) {
 AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
   lane->encloser = 0;
   lane->is_made = 0;
-  if (lane->last_map != 0) fetch_network(lane);
+  if (lane->map.number != 0) fetch_network(lane);
   lane->node = probe_shard(lane, lane->hash[0], lane->mixed, 0, 0);
   lane->home = lane->shard;
   if (lane->node != 0) return is_below_cut(lane->node) ? find_cut(lane) : go_on;
@@ -247,13 +247,13 @@ AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
 // Whether the current name is in the zone that was found.
 AZIMUTH_STEP is_in_zone(Lane* lane) {
   if (lane == nullptr) return 0;
-  const auto& zone = segment_at<Zone>(lane->zone);
+  const ZoneFacts& zone = lane->facts;
   const uint32_t count = lane->label_count;
   const uint32_t labels = zone.apex_labels;
   if (count < labels) return 0;
   const uint32_t at = lane->label_at[below<32>(count - labels)];
   const uint32_t size = lane->name_size - at;
-  return size == zone.apex_size ? is_equal(lane, lane->zone + zone.apex, at, size) : 0;
+  return size == zone.apex_size ? is_equal(lane, zone.apex, at, size) : 0;
 }
 
 }  // namespace azimuth::xdp

@@ -136,7 +136,7 @@ AZIMUTH_INLINE Reason gather(Lane* lane, uint32_t dead) {
 AZIMUTH_INLINE void take_member(Lane* lane, uint32_t member) {
   const uint32_t index = plan_word(member + offsetof(GroupMember, endpoint) / 4);
   const uint32_t count = lane->picked_count;
-  lane->picked[below<16>(count)] = lane->endpoints + index * uint32_t{sizeof(Endpoint)};
+  lane->picked[below<16>(count)] = lane->lists.endpoints + index * uint32_t{sizeof(Endpoint)};
   lane->picked_members[below<16>(count)] = member;
   lane->picked_count = count + 1;
   lane->last_member = member;

@@ -27,18 +27,22 @@ constexpr uint32_t branch_policy_shift = 16;
 constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
 
 AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t policy_index) {
-  return lane->policies + policy_index * uint32_t{sizeof(Policy)};
+  return lane->lists.policies + policy_index * uint32_t{sizeof(Policy)};
 }
 
-// Finds the row of a policy or a branch for `lane->region`.
+// Finds the row of a policy or a branch for `lane->region`, and reads its head.
 AZIMUTH_INLINE void enter_row(Lane* lane, uint32_t policy_index) {
-  const uint32_t row =
-      table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, policy_index) +
-      lane->region;
+  const uint32_t row = table_word(lane->lists.plan_rows, policy_index) + lane->region;
   lane->branch = policy_index;
   // A value below plan_index_base is the row itself. A higher one, less that base, is the offset of
   // a word in plan memory that holds the row.
   lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
+
+  PlanWords head = plan_words(lane->row * row_words);
+  lane->ttl = head[offsetof(Plan, ttl) / 4];
+  lane->settings = head[offsetof(Plan, settings) / 4];
+  lane->state = head[offsetof(Plan, state) / 4];
+  lane->row_tally = head[offsetof(Plan, tally) / 4];
 }
 
 // The word at octet `offset` of the current row.
@@ -46,20 +50,14 @@ AZIMUTH_INLINE uint32_t row_word(Lane* lane, uint32_t offset) {
   return plan_word(lane->row * row_words + offset / 4);
 }
 
-// The prefix length to which the policy cuts a client's address before hashing it.
-AZIMUTH_INLINE uint32_t sticky_bits(Lane* lane) {
-  const auto& policy = table_at<Policy>(lane->policy);
-  return lane->client_family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
-}
-
 AZIMUTH_INLINE uint32_t sticky_key(Lane* lane) {
-  return client_key(lane, sticky_bits(lane), table_at<Policy>(lane->policy).hash_seed);
+  return client_key(lane, lane->sticky_bits, lane->policy_seed);
 }
 
 // The ECS scope that an answer needs if it depends on the client's hash. It is 0 if the resolver's
 // address was hashed, not a client subnet.
 AZIMUTH_INLINE uint32_t keyed_scope(Lane* lane) {
-  return lane->is_tailored != 0 ? sticky_bits(lane) + lane->scope_base : 0;
+  return lane->is_tailored != 0 ? lane->sticky_bits + lane->scope_base : 0;
 }
 
 // Lengthens the ECS scope to `bits`, so that the answer holds for fewer clients.
@@ -83,13 +81,12 @@ AZIMUTH_STEP ignores_subnet(Lane* lane, uint32_t layer) {
 // Returns the client's region, and sets the scope. `is_tailored` is set if the client subnet
 // decided.
 AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
-  const uint32_t map = table_word(lane->root + segment_at<Directory>(lane->root).maps, policy.map);
   const uint32_t flags = policy.flags;
-  lane->last_map = map;
+  enter_map(lane, policy.map);
   lane->scope = 0;
   lane->is_tailored = 1;
   if (lane->ecs_family != 0 && lane->ecs_source != 0 && !has(flags, PolicyFlag::IgnoreEcs)) {
-    const uint32_t leaf = locate_subnet(lane, map);
+    const uint32_t leaf = locate_subnet(lane);
     // A leaf of the map is: region | prefix length << 16 | layer << 24. For a private subnet the
     // scope stays, but the resolver's address decides (D3).
     lane->scope = (leaf >> 16 & 0xff) + lane->scope_base;
@@ -98,7 +95,7 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
   }
 
   lane->is_tailored = 0;
-  const uint32_t leaf = locate_resolver(lane, map);
+  const uint32_t leaf = locate_resolver(lane);
   // With the flag Site, a resolver is put in the policy's last region, that of this server. The
   // exceptions are those that the operator has placed, by network, AS number or list of resolvers
   // (D4).
@@ -115,7 +112,11 @@ AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t policy_index) {
   lane->policy = policy_ref(lane, policy_index);
   if (lane->located != lane->policy) {
     lane->located = lane->policy;
-    lane->region = find_region(lane, table_at<Policy>(lane->policy));
+    const auto& policy = table_at<Policy>(lane->policy);
+    lane->policy_flags = policy.flags;
+    lane->policy_seed = policy.hash_seed;
+    lane->region = find_region(lane, policy);
+    lane->sticky_bits = lane->client_family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
     lane->located_scope = lane->scope;
   }
   lane->scope = lane->located_scope;
@@ -138,8 +139,8 @@ AZIMUTH_STEP take_stage(Lane* lane, uint32_t stage) {
 // branch has the queried family, the first that serves any family is kept, which then gives NODATA.
 AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
   if (lane == nullptr) return 0;
-  const uint32_t steering = segment_at<Directory>(lane->root).steering;
-  if (entry >> branch_policy_shift >= segment_at<Steering>(steering).policy_count) return 0;
+  if (entry >> branch_policy_shift >= segment_at<Steering>(lane->lists.steering).policy_count)
+    return 0;
 
   // An entry is: weight | a bit for each family that it serves | policy. The lowest cost per weight
   // wins; `lane->choices` counts the entries with the queried family.
@@ -180,7 +181,6 @@ AZIMUTH_STEP take_branch(Lane* lane) {
   if (lane->member[0] == 0) return passed_steering;
   if (lane->choices > 1) narrow_scope(lane, hashed_scope);
   enter_row(lane, lane->member[0] >> branch_policy_shift);
-  lane->settings = row_word(lane, offsetof(Plan, settings));
   return go_on;
 }
 
@@ -199,7 +199,7 @@ AZIMUTH_STEP take_trial(Lane* lane) {
     narrow_scope(lane, keyed_scope(lane));
     // Clients are hashed into buckets, numbered from 1. The top bits of a trial's entry hold its
     // bucket.
-    if (1 + (client_key(lane, sticky_bits(lane), trial_salt) >> 8) % trial_buckets !=
+    if (1 + (client_key(lane, lane->sticky_bits, trial_salt) >> 8) % trial_buckets !=
         entry >> bucket_shift)
       continue;
     // In a regular entry the same bits are the part of the group's weight that counts: here all of
@@ -210,19 +210,16 @@ AZIMUTH_STEP take_trial(Lane* lane) {
   return 0;
 }
 
-// Notes the TTL and the groups of the row; there are none if it has nothing for this client.
+// Notes the groups of the row; there are none if it has nothing for this client.
 AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   lane->group_count = 0;
   lane->all_down = 0;
   const uint32_t kind = lane->kind;
   // The first plan_families entries are the first group of each kind, or 0. The further ones have a
   // bit for each kind that they serve.
-  PlanWords row = plan_words(lane->row * row_words);
-  PlanWords entries = row + sizeof(Plan) / 4;
+  PlanWords entries = plan_words(lane->row * row_words) + sizeof(Plan) / 4;
   const uint32_t first = entries[below<4>(kind)];
-  const uint32_t state = row[offsetof(Plan, state) / 4] & 0xff;
-  lane->ttl = row[offsetof(Plan, ttl) / 4];
-  const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
+  const bool is_all_down = (lane->state & 0xff) == static_cast<uint32_t>(PlanState::AllDown);
   // The policy's rule for the case that all endpoints are down.
   const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xf);
   if (is_all_down && rule == AllDown::Servfail) return passed_steering;
@@ -256,14 +253,13 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
 AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t policy_index) {
   enter_policy(lane, policy_index);
   // The low octet of the word is the plan's state. The rest is 0 unless a change is staged.
-  const uint32_t stage = row_word(lane, offsetof(Plan, state)) >> 8;
+  const uint32_t stage = lane->state >> 8;
   if (stage != 0) take_stage(lane, stage);
 
   // `settings` is: picker | answers << 8 | all-down rule << 16 | withheld kinds << 20 | number of
   // regular entries << 24. A kind (family) is withheld if this client may be denied it while others
   // get it. Such a denial keeps its ECS scope (D8). During a staged change, all kinds count as
   // withheld.
-  lane->settings = row_word(lane, offsetof(Plan, settings));
   lane->withheld = stage != 0 ? ~0u : lane->settings >> plan_withheld_shift;
   // Follow branches until a row has groups. The pickers from `Shares` on are those of branches.
   AZIMUTH_ROLLED

@@ -59,7 +59,7 @@ AZIMUTH_INLINE void hash_labels_inline(Lane* lane) {
   lane->is_near = is_near(lane);
   uint32_t hash = lane->is_near != 0 ? lane->near_hash : name_hash_root;
   // `i` counts the labels that are hashed already. `hash[n]` is that of the suffix from label n on.
-  uint32_t i = lane->is_near != 0 ? lane->near_labels : 0;
+  uint32_t i = lane->is_near != 0 ? lane->facts.apex_labels : 0;
   lane->hash[below<32>(count - i)] = hash;
   AZIMUTH_ROLLED
   for (; i < labels_known; i += 1) {

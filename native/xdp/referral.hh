@@ -170,7 +170,7 @@ AZIMUTH_STEP is_glue(Lane* lane) {
   if (lane == nullptr) return 0;
   const auto& cut = table_at<Node>(lane->node);
   // Both names are compared without the apex.
-  const uint32_t size = lane->name_size - segment_at<Zone>(lane->zone).apex_size;
+  const uint32_t size = lane->name_size - lane->facts.apex_size;
   if (size < cut.owner_size) return 0;
   const uint32_t owner = lane->node + sizeof(Node) + cut.rrset_count * uint32_t{sizeof(RRsetRef)};
   return is_equal(lane, owner, size - cut.owner_size, cut.owner_size);

@@ -56,10 +56,9 @@ AZIMUTH_STEP write_soa(Lane* lane) {
 }
 
 // Adds a node's static A or AAAA RRset. `owner` is the message offset of its name.
-AZIMUTH_STEP add_family(Lane* lane, uint32_t node, uint32_t type, uint32_t owner) {
-  if (lane == nullptr) return passed_answer;
+AZIMUTH_INLINE Reason add_family(Lane* lane, uint32_t node, uint32_t type, uint32_t owner) {
   if (table_at<Node>(node).rrset_count > rrsets_max) return passed_answer;
-  const uint32_t found = find_rrset(node, type);
+  const uint32_t found = find_rrset_inline(node, type);
   if (found == 0) return go_on;
   const auto& ref = table_at<RRsetRef>(found);
   if (has(ref.flags, RRsetFlag::Steered)) return go_on;
@@ -69,8 +68,7 @@ AZIMUTH_STEP add_family(Lane* lane, uint32_t node, uint32_t type, uint32_t owner
 }
 
 // Whether the addresses of this node were already added.
-AZIMUTH_STEP is_seen(Lane* lane, uint32_t node) {
-  if (lane == nullptr) return 1;
+AZIMUTH_INLINE uint32_t is_seen(Lane* lane, uint32_t node) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < additional_names_max; i += 1) {
     if (i >= lane->seen_count) break;
@@ -91,16 +89,15 @@ AZIMUTH_INLINE bool targets_owner(Lane* lane, uint32_t at) {
 // `owner` is the message offset of the answered name.
 AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner, uint32_t selection) {
   if (lane == nullptr) return passed_answer;
-  const Reason loaded = load_name(lane, pos);
-  if (loaded != go_on) return loaded;
-
   // The target `.` stands for the answered name, whose node is known. Any other target must be in
   // the zone and match `selection`, and is looked up.
-  const bool is_owner = lane->label_count == 0 && targets_owner(lane, at);
+  const bool is_owner = message_u8(lane, pos) == 0 && targets_owner(lane, at);
   uint32_t node = lane->node;
   if (is_owner) {
     lane->shard = lane->home;
   } else {
+    const Reason loaded = load_name(lane, pos);
+    if (loaded != go_on) return loaded;
     if (is_in_zone(lane) == 0 || (selection != targets_all && is_glue(lane) != selection))
       return go_on;
     node = probe_node(lane, 0, 0);
@@ -136,13 +133,11 @@ AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner, uint32_t s
   return go_on;
 }
 
-// Copies the static RRset of an RRsetRef, in the shard of the node found.
-AZIMUTH_INLINE uint32_t answer_static(Lane* lane, uint32_t found) {
-  if (lane == nullptr) return passed_answer;
-  const auto& ref = table_at<RRsetRef>(found);
+// Copies the static RRset that was found.
+AZIMUTH_INLINE uint32_t answer_static(Lane* lane) {
   const uint32_t apex = label_pos(lane, lane->apex_label);
-  const Reason copied =
-      copy_records(lane, lane->home + ref.data, ref.flags, label_pos(lane, 0), apex);
+  const Reason copied = copy_records(lane, lane->home + lane->found_data, lane->found_flags,
+                                     label_pos(lane, 0), apex);
   if (copied == go_on) lane->answers += lane->copied;
   // If a later alias of the chain does not fit, the query is passed and not truncated. It may be a
   // loop of aliases, which the other kernels stop before the answer is full.
@@ -159,7 +154,9 @@ AZIMUTH_INLINE void note_subject(Lane* lane) {
 
 // Sets the task for the RRset that was found. `is_alias` is 1 if it is a CNAME to follow.
 AZIMUTH_INLINE Reason take_answer(Lane* lane, uint32_t found, uint32_t is_alias) {
-  const uint32_t flags = table_at<RRsetRef>(found).flags;
+  const auto& ref = table_at<RRsetRef>(found);
+  const uint32_t flags = lane->found_flags = ref.flags;
+  lane->found_data = ref.data;
   const bool tailored = has(flags, RRsetFlag::Steered) || has(flags, RRsetFlag::Hints);
   // A tailored RRset (steered, or with hints) is left out after an alias if the query has a client
   // subnet. One ECS scope cannot hold for a whole chain, so the resolver must query that target
@@ -207,7 +204,7 @@ AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   if (node_reason != go_on && node_reason != is_delegated) return node_reason;
   if (lane->depth == 0) {
     note_subject(lane);
-    lane->zone_tally = segment_at<Zone>(lane->zone).tally;
+    lane->zone_tally = lane->facts.tally;
   }
   if (node_reason == is_delegated) return take_referral(lane);
 
@@ -247,15 +244,14 @@ AZIMUTH_STEP secure_answer(Lane* lane, uint32_t from) {
 // Writes the found RRset into the answer section. For an alias, it sets `lane->next` to the message
 // offset of the target.
 AZIMUTH_INLINE Reason write_answer(Lane* lane) {
-  const auto& ref = table_at<RRsetRef>(lane->found);
   const uint32_t from = lane->at;
   if (lane->task == task_copy) {
-    const Reason copied = answer_static(lane, lane->found);
+    const Reason copied = answer_static(lane);
     if (copied != go_on) return copied;
     if (lane->is_alias != 0) lane->next = from + rr_head_size;
-    else if (has(ref.flags, RRsetFlag::Additional)) lane->targets_at = from;
+    else if (has(lane->found_flags, RRsetFlag::Additional)) lane->targets_at = from;
   } else {
-    const Reason steered = steer(lane, ref.data);
+    const Reason steered = steer(lane, lane->found_data);
     if (steered != go_on) return steered;
     // `has_cap`: the policy has nothing for this client, so the answer is NODATA with a capped TTL.
     // With a client subnet, the answer stops at the first steered CNAME (RFC 7871 §7.2.1).

@@ -24,7 +24,7 @@ AZIMUTH_STEP write_target(Lane* lane, uint32_t ttl) {
   const auto& endpoint = table_at<Endpoint>(lane->picked[0]);
   const uint32_t size = endpoint.target_size;
   if (size == 0) return passed_steering;
-  const uint32_t from = segment_at<Directory>(lane->root).steering + endpoint.target;
+  const uint32_t from = lane->lists.steering + endpoint.target;
   if (!fits(lane, rr_head_size + size)) return lacks_room(lane);
 
   write_u16(lane, to, pointer | label_pos(lane, 0));
@@ -143,7 +143,7 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
 
 // Returns 1 plus the index of the counter for this policy and POP, or 0 if there is none.
 AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
-  const uint32_t tally = row_word(lane, offsetof(Plan, tally));
+  const uint32_t tally = lane->row_tally;
   // The low bits are the index of the first POP's counter, or 0 for none. If policies share the
   // row, the high bits are the distance between the counters of one and the next.
   const uint32_t first = tally & ((1u << tally_word_bits) - 1);
@@ -159,9 +159,8 @@ AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
 AZIMUTH_INLINE bool is_bundled(Lane* lane) {
   // The flag for IPv6 is the bit after that for IPv4.
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << (lane->kind & 31);
-  if ((table_at<Policy>(lane->policy).flags & bundled) == 0 || lane->kind == kind_cname)
-    return false;
-  const uint32_t flags = table_at<RRsetRef>(lane->found).flags;
+  if ((lane->policy_flags & bundled) == 0 || lane->kind == kind_cname) return false;
+  const uint32_t flags = lane->found_flags;
   return has(flags, RRsetFlag::Steered) && has(flags, RRsetFlag::Variants);
 }
 
@@ -171,7 +170,7 @@ AZIMUTH_INLINE uint32_t find_name_hash(Lane* lane, uint32_t policy_index, uint32
   const auto& policy = table_at<Policy>(policy_ref(lane, policy_index));
   if (!has(policy.flags, PolicyFlag::TargetHash)) return hash;
   // The policy of an ALIAS stores the hash of its target in the word before its name.
-  return table_at<uint32_t>(segment_at<Directory>(lane->root).steering + policy.name - 4);
+  return table_at<uint32_t>(lane->lists.steering + policy.name - 4);
 }
 
 // Runs any picker but `name`. `key` is the client's hash, or a random number.
@@ -191,14 +190,8 @@ AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key
 // Picks endpoints of `lane->kind`, or none if the policy has nothing for this client.
 // `local_policy` is the number of the policy within the zone, and `hash` is the name's. `is_single`
 // means that the answer will use only one of them.
-AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t hash,
-                                    bool is_single) {
-  const uint32_t steering = segment_at<Directory>(lane->root).steering;
-  const uint32_t policy_index =
-      table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local_policy);
-  const auto& lists = segment_at<Steering>(steering);
-  lane->policies = steering + lists.policies;
-  lane->endpoints = steering + lists.endpoints;
+AZIMUTH_INLINE uint32_t pick(Lane* lane, uint32_t local_policy, uint32_t hash, bool is_single) {
+  const uint32_t policy_index = table_word(lane->facts.policies, local_policy);
   lane->picked_count = 0;
   // The pickers set `is_keyed` if the client's hash decides in a way that `lane->choices`, the
   // number of candidates, does not show: by a draw, or by the choice of a group.
@@ -227,10 +220,6 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t 
   return chosen;
 }
 
-AZIMUTH_STEP pick(Lane* lane, uint32_t local_policy, uint32_t hash, uint32_t is_single) {
-  return lane == nullptr ? passed_steering : pick_inline(lane, local_policy, hash, is_single != 0);
-}
-
 // Picks and writes the records of the zone's policy `local_policy`. An answer can use only one
 // policy, because the lane keeps the counts of only one. If the policy has nothing for this client,
 // nothing is written, and `lane->has_cap` makes the caller write NODATA with a TTL that the policy
@@ -243,7 +232,7 @@ AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local_policy) {
 
   lane->kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_cname;
   lane->steered = 1;
-  const Reason picked = pick_inline(lane, local_policy, lane->hash[0], lane->kind == kind_cname);
+  const Reason picked = pick(lane, local_policy, lane->hash[0], lane->kind == kind_cname);
   if (picked != go_on) return picked;
 
   if (lane->picked_count == 0) {

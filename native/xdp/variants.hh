@@ -73,7 +73,7 @@ AZIMUTH_STEP find_variant(Lane* lane, uint32_t block, uint32_t from) {
 // Writes the RRSIG of the VariantKey at `key`, with owner, class and TTL of the RR at `covered`.
 AZIMUTH_STEP write_signature(Lane* lane, uint32_t covered, uint32_t key, uint32_t signature) {
   if (lane == nullptr) return passed_answer;
-  const auto& zone = segment_at<Zone>(lane->zone);
+  const ZoneFacts& zone = lane->facts;
   const uint32_t signature_size = table_at<VariantKey>(key).signature_size;
   const uint32_t size = rrsig_fields_size + zone.apex_size + signature_size;
   if (!fits(lane, rr_head_size + size)) return lacks_room(lane);
@@ -87,7 +87,7 @@ AZIMUTH_STEP write_signature(Lane* lane, uint32_t covered, uint32_t key, uint32_
   // A VariantKey begins with the fixed fields of the RRSIG. The signer's name and the signature
   // follow.
   append(lane, key, rrsig_fields_size);
-  append(lane, lane->zone + zone.apex, zone.apex_size);
+  append(lane, zone.apex, zone.apex_size);
   append(lane, signature, signature_size);
   lane->answers += 1;
   return go_on;

@@ -90,6 +90,16 @@ AZIMUTH_STEP append(Lane* lane, uint32_t from, uint32_t size) {
   return 0;
 }
 
+// The same for up to `short_size_max` octets, without a call. It overwrites that many.
+constexpr uint32_t short_size_max = 16;
+AZIMUTH_INLINE void append_short(Lane* lane, uint32_t from, uint32_t size) {
+  const uint64_t* words = &table_at<uint64_t>(from);
+  uint8_t* to = message_at(lane, lane->at);
+  load<uint64_t>(to) = words[0];
+  load<uint64_t>(to + 8) = words[1];
+  lane->at += size;
+}
+
 // Copies the RRset at absolute ref `rrset`. `owner` and `apex` are the message offsets of its owner
 // name and of the zone's apex.
 AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t apex) {
