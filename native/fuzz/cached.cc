@@ -66,6 +66,7 @@ void fill_cache(Subject& subject, const Choice& choice, std::span<const uint8_t>
   NameScratch name;
   Question q;
   if (parse(request, name, q) != Verdict::Ok) return;
+  hash_name(name);
   const Ref zone = find_zone(k.table, subject.image.root, name, q.type);
   if (zone == 0) return;
 

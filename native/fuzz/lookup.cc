@@ -71,6 +71,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const uint32_t type = read_u16(data + 1);
   const auto packet = compose(build_name({data + head_size, size - head_size}, base), 1);
   require(parse(packet, name, question) == Verdict::Ok);
+  hash_name(name);
   check_lookup(subject, name, type);
   return 0;
 }

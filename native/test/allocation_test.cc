@@ -74,7 +74,7 @@ static_assert(noexcept(hash_name(one<NameScratch>())));
 static_assert(noexcept(lookup(one<Table>(), 0, 0, one<NameScratch>(), 0, one<Found>())));
 static_assert(noexcept(find_node(one<Table>(), one<Found>(), one<NameScratch>(), 0)));
 static_assert(noexcept(find_rrset(one<Table>(), 0, 0)));
-static_assert(noexcept(fetch_shard(one<Table>(), 0, one<Lane>())));
+static_assert(noexcept(fetch_shard(one<Table>(), one<Lane>())));
 static_assert(noexcept(set_client(one<Client>(), one<std::span<const uint8_t, 16>>(), 0, 0)));
 static_assert(noexcept(locate(one<Table>(), 0, one<Client>())));
 static_assert(noexcept(pick(one<Kernel>(), 0, 0, false)));

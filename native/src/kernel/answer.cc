@@ -10,8 +10,8 @@
 // start at `answer` at the end.
 //
 // One difference from the twin: `accept` is called separately, so that several requests can
-// be parsed before the first is answered. It changes only its own lane and the counters, so the
-// answers do not depend on the order.
+// be parsed before the first is answered. It changes only its own lane, the counters and the
+// remembered zone, so the answers do not depend on the order.
 #include <algorithm>
 
 #include "src/kernel/cached.hh"
@@ -459,7 +459,7 @@ void follow_chain(Kernel& k) noexcept {
   }
 
   for (uint32_t depth = 0;; depth += 1) {
-    // The zone of the question itself was found while prefetching (fetch_shard).
+    // The zone of the question itself was found by `accept`.
     if (depth > 0) k.zone = find_zone(k.table, k.root, *k.name, q.type);
     const Lookup result = lookup(k.table, k.root, k.zone, *k.name, q.type, k.found);
     mark_stage(k, Stage::found);
@@ -539,7 +539,7 @@ void resolve(Kernel& k) noexcept {
 
 }  // namespace
 
-// Counts and parses the request of a lane.
+// Counts and parses the request of a lane, and finds its zone.
 void accept(Kernel& k, Lane& lane) noexcept {
   const uint32_t size = lane.slot->size_in;
   // One counter for each transport, in the order of transports.
@@ -549,6 +549,7 @@ void accept(Kernel& k, Lane& lane) noexcept {
 
   lane.verdict = parse({lane.message, size}, lane.name, lane.question);
   const uint32_t type = lane.question.type;
+  if (lane.question.end > header_size) lane.zone = find_question_zone(k, lane.name, type);
   // `type_words` maps an RR type to its counter. Entry 0 is that of all other types.
   k.counters[type_words[type < type_words_size ? type : 0]] += 1;
 
@@ -574,6 +575,8 @@ void answer(Kernel& k, Lane& lane) noexcept {
 
   k.name = &lane.name;
   k.zone = lane.zone;
+  k.found.shard = lane.shard;
+  k.found.guess = lane.target;
   k.question = &lane.question;
   k.slot = &slot;
   begin(k.out, lane.message, lane.question.end);

@@ -210,6 +210,7 @@ bool answer_hinted(Kernel& k) noexcept {
   hints.home = k.found.shard;
   hints.looked = 0;
   hints.picks = 0;
+  hints.located = 0;
   hints.row_count = 0;
   hints.all_down = false;
   hints.scope = 0;

@@ -31,6 +31,24 @@ PacketSlot* slot_at(std::span<uint8_t> slab, size_t at) noexcept {
   return slot;
 }
 
+// Reads the lists of the table, and forgets the zone: a later table may have the same root.
+Remembered remember_table(const Table& table, Ref root) noexcept {
+  if (root == 0) return {};
+  const auto& directory = table.segment<Directory>(root);
+  const Ref steering = directory.steering;
+  if (steering == 0) return {};
+
+  const auto& head = table.segment<Steering>(steering);
+  return {.maps = root + directory.maps,
+          .plan_rows = root + directory.plan_rows,
+          .steering = steering,
+          .policies = steering + head.policies,
+          .endpoints = steering + head.endpoints,
+          .endpoint_count = head.endpoint_count,
+          .zone = 0,
+          .apex_hash = 0};
+}
+
 // For names that have no node, prefetches the first step of the walk from the apex.
 void fetch_ancestors(const Table& table, std::span<Lane> lanes) noexcept {
   std::array<Lane*, lanes_max> storage;
@@ -61,7 +79,7 @@ void answer_group(Kernel& k, uint32_t count) noexcept {
   const std::span<Lane> located = lanes.first(map == 0 ? 0 : count);
 
   for (Lane& lane : lanes) accept(k, lane);
-  for (Lane& lane : lanes) fetch_shard(k.table, k.root, lane);
+  for (Lane& lane : lanes) fetch_shard(k.table, lane);
   for (Lane& lane : located) fetch_counts(k.table, map, lane);
   for (const Lane& lane : lanes) fetch_slot(k.table, lane);
   for (Lane& lane : lanes) fetch_node(k.table, lane);
@@ -87,6 +105,7 @@ Kernel::Kernel(const KernelMemory& memory, uint32_t udp_answer_max, uint32_t wor
 void answer_batch(Kernel& k, Ref root, std::span<uint8_t> slab, size_t first, size_t stride,
                   uint32_t count) noexcept {
   k.root = root;
+  k.remembered = remember_table(k.table, root);
   observe_settings(k);
 
   uint32_t filled = 0;

@@ -170,6 +170,7 @@ struct Found {
   uint32_t label;        // Where `node`'s name begins.
   uint32_t synthesized;  // 1 if `node` is a wildcard that the answer is synthesized from.
   Ref rrset;             // RRsetRef of the answer; 0 without.
+  Ref guess;             // A node of `shard` that the next lookup tries before it searches; or 0.
 };
 
 // Scratch memory for a DNSSEC proof of non-existence (denial.ts). `wildcards` and `count` are the
@@ -202,9 +203,9 @@ struct Proof {
 
 // The result of `pick` (pick.cc), which chooses the endpoints of a steered answer. `leaf` is the
 // client's entry in the map, and `row` the plan row for its region. `count` is the number of
-// endpoints picked, and `endpoint_count` the number of all endpoints in the table. `scope` is the
-// ECS scope. `all_down` is 1 if no endpoint works, so that the policy's rule for that case gave the
-// answer. A branch is a policy to which another one gives a share of its clients.
+// endpoints picked. `scope` is the ECS scope. `all_down` is 1 if no endpoint works, so that the
+// policy's rule for that case gave the answer. A branch is a policy to which another one gives a
+// share of its clients.
 struct Picked {
   uint32_t policy;
   uint32_t region;
@@ -215,7 +216,6 @@ struct Picked {
   uint32_t kind;     // The queried data: 0 IPv4, 1 IPv6, 2 any other type.
   uint32_t groups;   // The number of groups in Kernel::groups.
   uint32_t choices;  // Endpoints to choose from, or choices_many.
-  uint32_t endpoint_count;
   uint32_t scope;
   bool is_withheld;  // A denial would depend on the client.
   uint32_t ttl;      // In wire order.
@@ -242,6 +242,10 @@ struct Hints {
   bool all_down;   // An all-down rule was applied.
   uint32_t scope;  // ECS scope of all picks.
   uint32_t ttl;    // Of the RRset.
+  // 1 plus the policy for which the client was located, or 0, and what that gave.
+  uint32_t located;
+  uint32_t located_scope;
+  bool is_tailored;
   // An RRset that is signed in advance gets hints for one endpoint only.
   Ref steered_node;  // The first steered target; 0 until it is known.
   Ref endpoint;      // Its one endpoint, likewise.
@@ -278,8 +282,8 @@ struct Lane {
   uint8_t* message;
   Verdict verdict;
   Ref zone;   // The zone of the question; set if the verdict is Ok.
-  Ref shard;  // The shard that would hold the name. Only for prefetching.
-  // The node that the name's hash leads to, or 0. Only for prefetching.
+  Ref shard;  // The shard that would hold the name, or its ancestor.
+  // The node that `hash` leads to, or 0. Its owner is not compared yet.
   Ref target;
   uint32_t hash;  // Of the name, or of the ancestor that is fetched in its place.
   uint32_t mixed;
@@ -294,6 +298,19 @@ struct Lane {
 // Requests whose memory is fetched at once: enough to hide a miss behind the others' work, few
 // enough that their names stay in the first-level cache.
 constexpr uint32_t lanes_max = 8;
+
+// What a batch remembers of its table, so that a request need not read directory and index. Refs are
+// absolute.
+struct Remembered {
+  Ref maps;
+  Ref plan_rows;
+  Ref steering;
+  Ref policies;
+  Ref endpoints;
+  uint32_t endpoint_count;
+  Ref zone;  // That of the last question, which most others share; or 0.
+  uint32_t apex_hash;
+};
 
 // Memories of one kernel; their owner outlives it.
 struct KernelMemory {
@@ -326,6 +343,7 @@ struct Kernel {
   uint32_t answer_size_max;  // Largest UDP answer, octets.
   uint32_t worker;           // Number of this worker, for the identity in answers.
   Ref root = 0;              // Of the Directory; 0 refuses everything.
+  Remembered remembered = {};
   // Only for prefetching: 1 plus the number of the map that the last group of lanes used, or 0.
   uint32_t last_map = 0;
 
@@ -378,6 +396,10 @@ struct Kernel {
   // Counts the event whose counter has this offset in Counters.
   void count(size_t offset, double by = 1) noexcept { counters[offset / sizeof(double)] += by; }
 };
+
+inline const Policy& policy_at(const Kernel& k, uint32_t index) noexcept {
+  return k.table.at<Policy>(k.remembered.policies + index * uint32_t{sizeof(Policy)});
+}
 
 inline void mark_stage(Kernel& k, Stage stage) noexcept {
   if (k.mark != nullptr) [[unlikely]]
@@ -433,6 +455,7 @@ void answer(Kernel& k, Lane& lane) noexcept;
 
 // parse.cc
 extern const std::array<uint8_t, 256> lower;
+// Leaves the hashes of the name to `hash_name` or `find_question_zone`.
 Verdict parse(std::span<const uint8_t> packet, NameScratch& name, Question& q) noexcept;
 // Looks for OPT in a request whose opcode is not QUERY, so that the answer can have one too.
 void parse_foreign(std::span<const uint8_t> packet, Question& q) noexcept;
@@ -441,6 +464,8 @@ void parse_foreign(std::span<const uint8_t> packet, Question& q) noexcept;
 uint32_t skip_name(std::span<const uint8_t> packet, uint32_t from) noexcept;
 void fold_case(std::span<const uint8_t> from, std::span<uint8_t> to) noexcept;
 void hash_name(NameScratch& name) noexcept;
+// Hashes only the suffixes down to that at `label`, whose hash is known.
+void hash_below(NameScratch& name, uint32_t label, uint32_t hash) noexcept;
 
 // options.cc
 Verdict parse_options(std::span<const uint8_t> packet, uint32_t from, uint32_t end,
@@ -508,6 +533,8 @@ bool is_forged_subnet(const Kernel& k) noexcept;
 bool is_from_loopback(const PacketSlot& slot) noexcept;
 // Returns the zone that is authoritative for `type` of `name`, or 0.
 Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t type) noexcept;
+// The same for a question, whose name it hashes down to the apex.
+Ref find_question_zone(Kernel& k, NameScratch& name, uint32_t type) noexcept;
 // Looks `name` up in `zone`, which find_zone gave.
 Lookup lookup(const Table& table, Ref root, Ref zone, const NameScratch& name, uint32_t type,
               Found& found) noexcept;
@@ -517,7 +544,7 @@ Ref find_rrset(const Table& table, Ref node, uint32_t type) noexcept;
 // first.
 Ref find_signed(const Table& table, Ref node, Ref after) noexcept;
 // These prefetch what a lookup will read. They do not change its result.
-void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept;
+void fetch_shard(const Table& table, Lane& lane) noexcept;
 void fetch_slot(const Table& table, const Lane& lane) noexcept;
 void fetch_node(const Table& table, Lane& lane) noexcept;
 bool fetch_ancestor_shard(const Table& table, Lane& lane) noexcept;

@@ -6,8 +6,9 @@
 // first `Slot` to try. A `label` is an index into the name: 0 is the whole name, and each higher
 // one a shorter suffix. A `Lane` is one parsed request. Twin of src/serving/answer/lookup.ts, whose
 // invariants L1 to L4 hold here too. The fetch_ functions at the end have no twin. They prefetch
-// memory, and keep the zone that they find, so that the lookup need not search for it again.
+// memory, and keep the node that they find, so that the lookup need not search for it again.
 #include <cstring>
+#include <utility>
 
 #include "src/hash.hh"
 #include "src/kernel/kernel.hh"
@@ -30,7 +31,12 @@ uint32_t shard_number(uint32_t mixed, uint32_t bits) noexcept {
 
 bool equal(const Table& table, Ref ref, const NameScratch& name, uint32_t name_at,
            uint32_t size) noexcept {
-  return std::memcmp(table.octets + ref, name.octets.data() + name_at, size) == 0;
+  const uint8_t* stored = table.octets + ref;
+  const uint8_t* asked = name.octets.data() + name_at;
+  if (size < 8 || size > 16) return std::memcmp(stored, asked, size) == 0;
+  // Two words, which may overlap, need no call.
+  return std::memcmp(stored, asked, 8) == 0 &&
+         std::memcmp(stored + size - 8, asked + size - 8, 8) == 0;
 }
 
 // The ref of a node's owner name, which follows the node and its RRsetRefs.
@@ -39,22 +45,37 @@ Ref owner_of(Ref at, const Node& node) noexcept {
          node.rrset_count * static_cast<uint32_t>(sizeof(RRsetRef));
 }
 
+// Whether the apex of the zone at `ref` is the suffix that begins at octet `name_at` of `name`.
+bool has_apex(const Table& table, Ref ref, const NameScratch& name, uint32_t name_at) noexcept {
+  const auto& zone = table.segment<Zone>(ref);
+  const uint32_t size = name.size - name_at;
+  return zone.apex_size == size && equal(table, ref + zone.apex, name, name_at, size);
+}
+
 // Searches one shard of the zone index for the apex that begins at octet `name_at` of `name`.
 // Returns the zone, or 0.
 Ref probe_zone(const Table& table, Ref shard, uint32_t hash, uint32_t mixed,
                const NameScratch& name, uint32_t name_at) noexcept {
   const auto& index = table.segment<IndexShard>(shard);
   const uint32_t mask = index.slot_count - 1;
-  const uint32_t size = name.size - name_at;
   for (uint32_t i = 0; i < index.probe_max; i += 1) {
     const auto& slot = table.at<Slot>(shard + slots_of_index + ((mixed + i) & mask) * slot_size);
     if (slot.target == 0) return 0;
-    if (slot.hash != hash) continue;
-    const auto& zone = table.segment<Zone>(slot.target);
-    if (zone.apex_size != size) continue;
-    if (equal(table, slot.target + zone.apex, name, name_at, size)) return slot.target;
+    if (slot.hash == hash && has_apex(table, slot.target, name, name_at)) return slot.target;
   }
   return 0;
+}
+
+// The label at which the apex of `zone` begins in `name`. It is 0 unless the name is below that apex,
+// and no other apex has a number of labels that lies between the two.
+uint32_t find_apex_label(const Table& table, Ref root, Ref zone, const NameScratch& name) noexcept {
+  const uint32_t labels = table.segment<Zone>(zone).apex_labels;
+  if (name.label_count <= labels || name.label_count >= 32) return 0;
+
+  const uint32_t label = name.label_count - labels;
+  const uint32_t deeper = table.segment<Directory>(root).apex_depths0 >> (labels + 1);
+  if ((deeper & ((1u << label) - 1)) != 0) return 0;
+  return has_apex(table, zone, name, name.label_at[label]) ? label : 0;
 }
 
 void enter_zone(const Table& table, Ref ref, Found& found) noexcept {
@@ -99,6 +120,17 @@ Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratc
     }
   }
   return 0;
+}
+
+// Returns the node of the whole name, or 0. It uses up `found.guess`.
+Ref find_own_node(const Table& table, Found& found, const NameScratch& name) noexcept {
+  const Ref guess = std::exchange(found.guess, 0);
+  if (guess != 0) {
+    const auto& node = table.at<Node>(guess);
+    const uint32_t size = name.size - found.apex_size;
+    if (node.owner_size == size && equal(table, owner_of(guess, node), name, 0, size)) return guess;
+  }
+  return find_node(table, found, name, 0);
 }
 
 // Looks in the final node for an RRset of `type`, or else for a CNAME. Of the node's `flags` only
@@ -173,7 +205,7 @@ Lookup lookup_in_zone(const Table& table, const NameScratch& name, uint32_t type
 
   // Try the whole name first. The walk is needed only if it is missing or occluded: below a cut or
   // a DNAME.
-  const Ref node = find_node(table, found, name, 0);
+  const Ref node = find_own_node(table, found, name);
   if (node != 0) {
     found.node = node;
     found.label = 0;
@@ -223,6 +255,22 @@ Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t ty
   return best_zone;
 }
 
+Ref find_question_zone(Kernel& k, NameScratch& name, uint32_t type) noexcept {
+  Remembered& last = k.remembered;
+  const uint32_t label = last.zone == 0 ? 0 : find_apex_label(k.table, k.root, last.zone, name);
+  if (label != 0) {
+    hash_below(name, label, last.apex_hash);
+    return last.zone;
+  }
+
+  hash_name(name);
+  const Ref zone = find_zone(k.table, k.root, name, type);
+  if (zone == 0) return 0;
+  last.zone = zone;
+  last.apex_hash = name.hash[name.label_count - k.table.segment<Zone>(zone).apex_labels];
+  return zone;
+}
+
 Lookup lookup(const Table& table, Ref root, Ref zone, const NameScratch& name, uint32_t type,
               Found& found) noexcept {
   if (zone == 0) return Lookup::refused;
@@ -266,14 +314,12 @@ Ref find_node(const Table& table, Found& found, const NameScratch& name, uint32_
   return probe_node(table, found, name.hash[label], name, name.label_at[label], 0);
 }
 
-// Finds the zone of the question, and prefetches the header of the shard that would hold the name.
-// `lane.shard` is 0 if there is nothing to prefetch.
-void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept {
+// Prefetches the header of the shard that would hold the name. `lane.shard` is 0 if there is nothing
+// to prefetch.
+void fetch_shard(const Table& table, Lane& lane) noexcept {
   lane.shard = 0;
-  if (lane.verdict != Verdict::Ok) return;
-  lane.zone = find_zone(table, root, lane.name, lane.question.type);
-  if (lane.zone == 0) return;
-  fetch_shard_of(table, lane, 0);
+  lane.target = 0;
+  if (lane.verdict == Verdict::Ok && lane.zone != 0) fetch_shard_of(table, lane, 0);
 }
 
 // A name without a node is looked up from the apex down. This prefetches the shard of the first
@@ -299,7 +345,6 @@ void fetch_node(const Table& table, Lane& lane) noexcept {
   const auto& header = table.segment<ZoneShard>(lane.shard);
   const uint32_t mask = header.slot_count - 1;
 
-  lane.target = 0;
   for (uint32_t i = 0; i < header.probe_max; i += 1) {
     const auto& slot =
         table.at<Slot>(lane.shard + slots_of_zone + ((lane.mixed + i) & mask) * slot_size);

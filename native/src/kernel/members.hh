@@ -75,7 +75,7 @@ uint32_t next_step(Kernel& k) noexcept;
 
 // Whether the member's endpoint number is within the table's array of endpoints.
 inline bool is_endpoint(const Kernel& k, uint32_t member) noexcept {
-  return k.plans.word(member + offsetof(GroupMember, endpoint) / 4) < k.picked.endpoint_count;
+  return k.plans.word(member + offsetof(GroupMember, endpoint) / 4) < k.remembered.endpoint_count;
 }
 
 // The weight that counts in a plan: weight × part / plan_part_all, rounded up.

@@ -74,7 +74,6 @@ uint32_t parse_name(Octets packet, NameScratch& name) noexcept {
   fold_case(packet.subspan(header_size, size + 1), name.octets);
   name.size = size + 1;
   name.label_count = labels;
-  hash_name(name);
   return at + 1;
 }
 
@@ -234,11 +233,12 @@ Verdict parse(Octets packet, NameScratch& name, Question& q) noexcept {
 }
 
 // Fills the hashes of all suffixes, from the root inwards.
-void hash_name(NameScratch& name) noexcept {
-  uint32_t hash = name_hash_root;
-  name.hash[name.label_count] = hash;
+void hash_name(NameScratch& name) noexcept { hash_below(name, name.label_count, name_hash_root); }
+
+void hash_below(NameScratch& name, uint32_t label, uint32_t hash) noexcept {
+  name.hash[label] = hash;
   const Octets octets(name.octets);
-  for (uint32_t i = name.label_count; i > 0;) {
+  for (uint32_t i = label; i > 0;) {
     i -= 1;
     const uint32_t at = name.label_at[i];
     hash = hash_label(hash, octets.subspan(at + 1, octets[at]));

@@ -67,8 +67,7 @@ uint32_t find_resolver_region(const Policy& policy, uint32_t leaf) noexcept {
 bool find_region(Kernel& k, const Policy& policy) noexcept {
   const Table& table = k.table;
   const Question& q = *k.question;
-  const auto& directory = table.segment<Directory>(k.root);
-  const Ref map = table.word(k.root + directory.maps, policy.map);
+  const Ref map = table.word(k.remembered.maps, policy.map);
   k.last_map = policy.map + 1u;
   const std::span<const uint8_t, 16> address(k.slot->client);
   const uint32_t family = k.slot->family;
@@ -97,11 +96,6 @@ bool find_region(Kernel& k, const Policy& policy) noexcept {
   return false;
 }
 
-const Policy& policy_at(const Table& table, Ref steering, uint32_t policy_index) noexcept {
-  const Ref policies = steering + table.segment<Steering>(steering).policies;
-  return table.at<Policy>(policies + policy_index * static_cast<uint32_t>(sizeof(Policy)));
-}
-
 // The prefix length to which the policy cuts a client's address before hashing it.
 uint32_t sticky_bits(const Policy& policy, uint32_t family) noexcept {
   return family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
@@ -117,9 +111,8 @@ struct RowLookup {
 // Finds the row of a policy or a branch for `picked.region`; false if it is outside of plan memory.
 bool enter_row(Kernel& k, uint32_t policy_index) noexcept {
   Picked& picked = k.picked;
-  const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
   picked.branch = policy_index;
-  picked.row = k.table.word(rows, policy_index) + picked.region;
+  picked.row = k.table.word(k.remembered.plan_rows, policy_index) + picked.region;
   // Policies that share equal rows (shared-rows.ts) each have an index: a row number per region.
   // A value from plan_index_base on is the place of that number in plan memory. A lower value is
   // the row itself; its unsigned difference is huge, so one comparison tests both bounds.
@@ -129,11 +122,18 @@ bool enter_row(Kernel& k, uint32_t policy_index) noexcept {
   return picked.row < k.plans.rows() && picked.row < k.cursors.size();
 }
 
-// Finds region and row of the client for `picked.policy`.
-RowLookup find_plan(Kernel& k, Ref steering) noexcept {
+// Finds region and row of the client for `picked.policy`. The hints of one answer usually have the
+// same policy, for which the client is located once.
+RowLookup find_plan(Kernel& k) noexcept {
   Picked& picked = k.picked;
-  const bool tailored = find_region(k, policy_at(k.table, steering, picked.policy));
-  return {enter_row(k, picked.policy), tailored};
+  Hints& hints = k.hints;
+  if (!hints.active || hints.located != picked.policy + 1) {
+    hints.is_tailored = find_region(k, policy_at(k, picked.policy));
+    hints.located = picked.policy + 1;
+    hints.located_scope = picked.scope;
+  }
+  picked.scope = hints.located_scope;
+  return {enter_row(k, picked.policy), hints.is_tailored};
 }
 
 uint32_t state_of(const Kernel& k) noexcept {
@@ -142,16 +142,16 @@ uint32_t state_of(const Kernel& k) noexcept {
 
 // Switches to the new policy if the client's hash is within the staged share. `stage` holds that
 // share, in 256ths, in its low octet, and the new policy above it.
-RowLookup take_stage(Kernel& k, Ref steering, uint32_t stage, RowLookup row_lookup) noexcept {
+RowLookup take_stage(Kernel& k, uint32_t stage, RowLookup row_lookup) noexcept {
   Picked& picked = k.picked;
-  const Policy& policy = policy_at(k.table, steering, picked.policy);
+  const Policy& policy = policy_at(k, picked.policy);
   const uint32_t bits = sticky_bits(policy, k.client.family);
   const uint32_t hashed_scope = row_lookup.tailored ? bits + k.client.scope_base : 0;
   const uint32_t key = client_key(k.client, bits, policy.hash_seed);
 
   if (mix_hash(key ^ stage_salt) >> 24 < (stage & 0xff)) {
     picked.policy = stage >> 8;
-    row_lookup = find_plan(k, steering);
+    row_lookup = find_plan(k);
   }
   picked.scope = std::max(picked.scope, hashed_scope);
   return row_lookup;
@@ -169,10 +169,10 @@ bool serves_any(uint32_t branch_entry) noexcept {
 // Selects a branch by weighted rendezvous and moves to its row. Returns false if the row has no
 // entry. If no branch serves the queried kind, it takes one that serves another, which then gives
 // NODATA.
-bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noexcept {
+bool take_branch(Kernel& k, uint32_t settings, bool tailored) noexcept {
   Picked& picked = k.picked;
-  const Policy& policy = policy_at(k.table, steering, picked.policy);
-  const uint32_t policies = k.table.segment<Steering>(steering).policy_count;
+  const Policy& policy = policy_at(k, picked.policy);
+  const uint32_t policies = k.table.segment<Steering>(k.remembered.steering).policy_count;
   const uint32_t bits = sticky_bits(policy, k.client.family);
   const bool is_sticky = (settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
   const uint32_t key = is_sticky ? client_key(k.client, bits, policy.hash_seed) : k.slot->random;
@@ -188,7 +188,7 @@ bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noex
     // The fallback is the first entry that serves any kind.
     if (!serves_any(chosen) && branch_entry != 0) chosen = branch_entry;
     if ((branch_entry >> (branch_families_shift + picked.kind) & 1) == 0) continue;
-    const Policy& branch = policy_at(k.table, steering, branch_entry >> branch_policy_shift);
+    const Policy& branch = policy_at(k, branch_entry >> branch_policy_shift);
     const uint64_t cost = cost_of(branch.hash_seed, key ^ branch_salt);
     candidates += 1;
     // The lowest cost per weight wins. The two fractions are compared without a division.
@@ -260,14 +260,15 @@ void take_trial(Kernel& k, uint32_t first, uint32_t bits, bool tailored) noexcep
 
 // Keeps only the picked endpoints that have records of `type`, which is not A or AAAA. Returns
 // false if none is left.
-bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
+bool keep_answering(Kernel& k, uint32_t type) noexcept {
   Picked& picked = k.picked;
   uint32_t count = 0;
   for (uint32_t i = 0; i < picked.count; i += 1) {
     const Ref at = picked.endpoints[i];
     const auto& endpoint = k.table.at<Endpoint>(at);
-    const bool has_type = type == type_cname ? endpoint.target_size != 0
-                                             : find_records(k.table, steering, endpoint, type) != 0;
+    const bool has_type = type == type_cname
+                              ? endpoint.target_size != 0
+                              : find_records(k.table, k.remembered.steering, endpoint, type) != 0;
     if (!has_type) continue;
     picked.endpoints[count] = at;
     count += 1;
@@ -278,11 +279,11 @@ bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
 
 // Returns the hash by which the picker `name` selects endpoints: that of an ALIAS's target, of the
 // target of the SVCB hint being filled in, or else of the name being answered.
-uint32_t find_name_hash(const Kernel& k, Ref steering, uint32_t policy_index) noexcept {
-  const Policy& policy = policy_at(k.table, steering, policy_index);
+uint32_t find_name_hash(const Kernel& k, uint32_t policy_index) noexcept {
+  const Policy& policy = policy_at(k, policy_index);
   if (has(policy.flags, PolicyFlag::TargetHash)) {
     // The policy of an ALIAS stores the hash of its target in the word before its name.
-    return k.table.at<uint32_t>(steering + policy.name - 4);
+    return k.table.at<uint32_t>(k.remembered.steering + policy.name - 4);
   }
   return k.hints.active ? k.hints.name : k.name->hash[0];
 }
@@ -318,18 +319,15 @@ void count_pop(Kernel& k) noexcept {
 Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexcept {
   const Table& table = k.table;
   Picked& picked = k.picked;
-  const auto& directory = table.segment<Directory>(k.root);
-  const Ref steering = directory.steering;
-  const auto& head = table.segment<Steering>(steering);
 
   // The same policy by its number in the whole table. A stage replaces only `picked.policy`.
   const uint32_t name_policy =
       table.word(k.found.zone + table.segment<Zone>(k.found.zone).policies, local_policy);
   picked.policy = name_policy;
-  RowLookup row_lookup = find_plan(k, steering);
+  RowLookup row_lookup = find_plan(k);
   // The low octet of the word is the plan's state. The rest is 0 unless a change is staged.
   const uint32_t stage = row_lookup.is_row ? state_of(k) >> 8 : 0;
-  if (stage != 0) row_lookup = take_stage(k, steering, stage, row_lookup);
+  if (stage != 0) row_lookup = take_stage(k, stage, row_lookup);
   picked.all_down = 0;
   if (!row_lookup.is_row) return Pick::servfail;
 
@@ -341,13 +339,12 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
   // `settings` is the picker, and the two pickers of branches have the highest numbers.
   for (uint32_t depth = 0; (settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
     if (depth == shares_depth_max) return Pick::servfail;
-    if (!take_branch(k, steering, settings, row_lookup.tailored)) return Pick::servfail;
+    if (!take_branch(k, settings, row_lookup.tailored)) return Pick::servfail;
     settings = settings_of(k);
   }
 
-  const Policy& policy = policy_at(table, steering, picked.policy);
+  const Policy& policy = policy_at(k, picked.policy);
   picked.ttl = k.plans.word(picked.plan_at + offsetof(Plan, ttl) / 4);
-  picked.endpoint_count = head.endpoint_count;
 
   const bool is_all_down = (state_of(k) & 0xff) == static_cast<uint32_t>(PlanState::AllDown);
   const auto all_down_rule = static_cast<AllDown>(settings >> 16 & 0xf);
@@ -381,10 +378,9 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
   const uint32_t key =
       is_sticky ? client_key(k.client, key_bits, policy.hash_seed) : k.slot->random;
   const uint32_t answers = settings >> 8 & 0xff;
-  const Ref endpoints = steering + head.endpoints;
+  const Ref endpoints = k.remembered.endpoints;
   const bool bundled = is_bundled(k, policy, type);
-  if (by_name)
-    choose_by_name(k, answers, endpoints, key, find_name_hash(k, steering, name_policy), bundled);
+  if (by_name) choose_by_name(k, answers, endpoints, key, find_name_hash(k, name_policy), bundled);
   else if (bundled) choose_bundled(k, picker, answers, endpoints, key);
   else choose(k, picker, answers, endpoints, key);
 
@@ -395,7 +391,7 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
     picked.scope = std::max(picked.scope, key_bits + k.client.scope_base);
   }
   // Every member for A or AAAA has such an address. For other types that must be checked.
-  return picked.kind < kind_other || keep_answering(k, steering, type) ? Pick::ok : Pick::none;
+  return picked.kind < kind_other || keep_answering(k, type) ? Pick::ok : Pick::none;
 }
 
 }  // namespace azimuth

@@ -37,7 +37,7 @@ Ref find_records(const Table& table, Ref steering, const Endpoint& endpoint,
 // or `no_target` or `records_full`.
 uint32_t answer_records(Kernel& k, uint32_t type) noexcept {
   const Table& table = k.table;
-  const Ref steering = table.segment<Directory>(k.root).steering;
+  const Ref steering = k.remembered.steering;
   const uint32_t owner = k.name->label_pos[0];
   const uint32_t before = k.out.at;
   uint32_t target_at = no_target;

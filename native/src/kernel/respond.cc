@@ -202,7 +202,7 @@ bool answer_steered(Kernel& k, uint32_t type) noexcept {
     const uint8_t* from = type == type_a ? endpoint.v4 : endpoint.v6;
     uint32_t size = type == type_a ? sizeof endpoint.v4 : sizeof endpoint.v6;
     if (type == type_cname) {
-      from = k.table.octets + k.table.segment<Directory>(k.root).steering + endpoint.target;
+      from = k.table.octets + k.remembered.steering + endpoint.target;
       size = endpoint.target_size;
     }
 
@@ -263,10 +263,7 @@ bool authority_soa(Kernel& k) noexcept {
 
 // negative_ttl_secs of the policy that was picked from.
 uint32_t negative_ttl_of(const Kernel& k) noexcept {
-  const Ref steering = k.table.segment<Directory>(k.root).steering;
-  const Ref policies = steering + k.table.segment<Steering>(steering).policies;
-  return k.table.at<Policy>(policies + k.picked.policy * uint32_t{sizeof(Policy)})
-      .negative_ttl_secs;
+  return policy_at(k, k.picked.policy).negative_ttl_secs;
 }
 
 // Writes the NS RRset of a zone cut with its glue. Returns false if the NS or required glue does
