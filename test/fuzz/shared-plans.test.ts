@@ -15,7 +15,7 @@ import {
   renewSharedRows,
   takeHold,
 } from "../../src/runtime/dataplane/publisher.ts";
-import { readPlan } from "../../src/serving/table/plans.ts";
+import { PLAN_ROW_WORDS, readPlan } from "../../src/serving/table/plans.ts";
 import { tableViews } from "../../src/serving/table/reader.ts";
 import {
   appendRow,
@@ -449,9 +449,70 @@ test("indices are copied as plain memory only before readers can reach them", (t
 
   // After the death of the failover thread all plans are written again, in place.
   const before = listAnswers(server);
+  publisher.written.clear();
   putPlans(publisher, publisher.layout, buildPlansChange(core));
   assert.equal(countCopies(), 271);
   assert.deepEqual(listAnswers(server), before);
+});
+
+/** Pool 0 gets so many endpoints that its group has slots. */
+function createSectionsWithSlots() {
+  const sections = createSections(270, 250);
+  for (const i of range(40))
+    sections.pools.pool0.endpoints[`f${i}`] = { pop: "pop1", v4: `198.19.0.${i}` };
+  sections.policies.n1 = { pool: "pool0", order: "weight", picker: "random" };
+  sections.policies.n2 = { match: { default: [{ pool0: 3, pool1: 1 }] } };
+  return sections;
+}
+
+test("a new weight keeps all rows, and gives the groups and plans of a fresh start", (t) => {
+  const sections = createSectionsWithSlots();
+  const server = start(t, sections);
+  const runs = listRunsInUse(server.publisher);
+  const describe = ({ core, publisher }) => {
+    const { row, count } = publisher.layout.groups;
+    return {
+      groups: publisher.plans.words.slice(row * PLAN_ROW_WORDS, (row + count) * PLAN_ROW_WORDS),
+      rows: [...core.policies.keys()].sort().map((policy) => readRows(publisher, policy)),
+    };
+  };
+
+  for (const weight of [300, 7]) {
+    sections.pools.pool0.endpoints.f3.weight = weight;
+    server.reload();
+    for (const ms of [250, DAY_MS]) server.wait(ms);
+    assert.deepEqual(listRunsInUse(server.publisher), runs);
+    assert.deepEqual(describe(server), describe(start(t, sections)));
+  }
+});
+
+for (const [what, change] of Object.entries({
+  "another pool of a policy": ({ policies }) => Object.assign(policies.n3, { pool: "pool1" }),
+  "another map": ({ maps }) => Object.assign(maps.world.networks.r1, { prefixes: ["11.0.0.0/16"] }),
+  "another family": ({ pools }) => Object.assign(pools.pool0.endpoints.f3, { v6: "2001:db8::" }),
+})) {
+  test(`with ${what}, a new weight leaves the plans of the old table as they are`, (t) => {
+    const sections = createSectionsWithSlots();
+    const { publisher, reload } = start(t, sections);
+    const { row, count } = publisher.layout.shared;
+    const readWords = () => publisher.plans.words.slice(0, (row + count) * PLAN_ROW_WORDS);
+    const before = readWords();
+
+    sections.pools.pool0.endpoints.f3.weight = 300;
+    change(sections);
+    reload();
+    assert.ok(readWords().every((word, i) => word === before[i]));
+  });
+}
+
+test("a writer that gets a copy of its layout appends no row twice", (t) => {
+  const { core, publisher } = start(t, createSections(270, 250));
+  const countRows = () => findRowsInUse(publisher.plans.words, publisher.layout.shared).count;
+  const before = countRows();
+
+  publisher.written.clear();
+  putPlans(publisher, structuredClone(publisher.layout), buildPlansChange(core));
+  assert.equal(countRows(), before);
 });
 
 test("a slow save pins only its own plans, not those of each later change", (t) => {
@@ -464,8 +525,8 @@ test("a slow save pins only its own plans, not those of each later change", (t) 
   const alone = usedRows();
 
   const hold = takeHold(publisher);
-  for (const weight of [2, 3, 4, 5, undefined]) {
-    sections.pools.pool0.endpoints.e0.weight = weight;
+  for (const id of ["e1", "e2", "e3", "e4", "e5"]) {
+    sections.pools.pool0.endpoints[id].v6 = `2001:db8::${id}`;
     reload();
   }
   assert.equal(usedRows(), 2 * alone);

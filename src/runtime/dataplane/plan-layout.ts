@@ -44,6 +44,8 @@ import {
 /** Holds only plain values, so that it can be sent to the thread that writes the plans. */
 export interface PlanLayout {
   readonly groups: GroupRows;
+  /** The configured part of each group, which does not depend on health. */
+  readonly forms: readonly GroupForm[];
   /** By id. */
   readonly policies: ReadonlyMap<string, PolicyRows>;
   /** The rows that policies share; null unless the configuration is large. */
@@ -72,14 +74,13 @@ export interface PolicyRows extends RowRun {
 
 /** The one run of rows that holds all groups. */
 interface GroupRows extends RowRun {
-  /** The fixed part of each group, which follows from its members and not from their weights. */
-  readonly forms: readonly GroupForm[];
   /** First row of each group. */
   readonly rows: readonly number[];
 }
 
 export const NO_LAYOUT: PlanLayout = {
-  groups: { row: 0, count: 0, forms: [], rows: [] },
+  groups: { row: 0, count: 0, rows: [] },
+  forms: [],
   policies: new Map(),
   shared: null,
   tally: null,
@@ -106,7 +107,8 @@ export function allocatePlans(
   steering: BuiltSteering | null | undefined,
   adopted?: ReadonlyMap<string, number>,
 ): PlanLayout | Fault {
-  const groupRows = allocateGroups(allocator, groups, steering?.endpointSeeds ?? []);
+  const forms = formGroups(groups, steering?.endpointSeeds ?? []);
+  const groupRows = allocateGroups(allocator, forms);
   if (groupRows === null)
     return createPlansFullFault(`the groups of ${groups.length} pools and POPs`);
 
@@ -152,7 +154,7 @@ export function allocatePlans(
         : null,
   });
 
-  const layout = { ...NO_LAYOUT, groups: groupRows, tally };
+  const layout = { ...NO_LAYOUT, groups: groupRows, forms, tally };
   if (adopted === undefined) return placePolicies(allocator, layout, policies, requestRows);
 
   const runs = new Map(policies.map((plans) => [plans.policy, requestRows(plans)]));
@@ -268,13 +270,13 @@ export function omitTally(layout: PlanLayout): PlanLayout {
 
 /** Also drops the members of groups, for a thread that has planned them itself. */
 export function omitForms(layout: PlanLayout): PlanLayout {
-  return { ...omitTally(layout), groups: { ...layout.groups, forms: [] } };
+  return { ...omitTally(layout), forms: [] };
 }
 
 /** Undoes `omitForms`, as far as a writer needs it: the seeds of members are in plan memory already. */
 export function withForms(layout: PlanLayout, groups: readonly GroupContent[]): PlanLayout {
-  if (layout.groups.forms.length === groups.length) return layout;
-  return { ...layout, groups: { ...layout.groups, forms: formGroups(groups, []) } };
+  if (layout.forms.length === groups.length) return layout;
+  return { ...layout, forms: formGroups(groups, []) };
 }
 
 /** Frees what was allocated for a layout that did not come into force. */
@@ -317,13 +319,8 @@ export function countGroupRows(form: GroupForm): number {
  * Returns the groups in force if their members are unchanged, or else allocates new ones without
  * weights. Returns null if plan memory is full.
  */
-function allocateGroups(
-  allocator: Allocator,
-  groups: readonly GroupContent[],
-  seeds: readonly number[],
-): GroupRows | null {
-  const forms = formGroups(groups, seeds);
-  if (sameValue(forms, allocator.layout.groups.forms)) return allocator.layout.groups;
+function allocateGroups(allocator: Allocator, forms: readonly GroupForm[]): GroupRows | null {
+  if (sameValue(forms, allocator.layout.forms)) return allocator.layout.groups;
 
   const sizes = forms.map(countGroupRows);
   const count = sizes.reduce((sum, size) => sum + size, 0);
@@ -337,10 +334,10 @@ function allocateGroups(
   forms.forEach((form, i) => {
     shapeGroup(allocator.plans.words, rows[i]! * PLAN_ROW_WORDS, form);
   });
-  return { row, count, forms, rows };
+  return { row, count, rows };
 }
 
-function formGroups(groups: readonly GroupContent[], seeds: readonly number[]): GroupForm[] {
+export function formGroups(groups: readonly GroupContent[], seeds: readonly number[]): GroupForm[] {
   return groups.map(({ members, seed }) =>
     formGroup(
       members.map(({ endpoint, weight, own, next }) => {

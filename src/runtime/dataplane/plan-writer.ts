@@ -7,9 +7,9 @@
  * there is no failover thread.
  */
 
-import { remembered } from "../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { PLAN_INDEX_BASE } from "../../base/layout/limits.ts";
-import { setGroup } from "../../serving/table/groups.ts";
+import { setGroup, setSlots } from "../../serving/table/groups.ts";
 import {
   type EncodedPlan,
   encodePlan,
@@ -37,10 +37,7 @@ import { regionTally } from "./tally-layout.ts";
 export interface PlanWriter {
   readonly plans: Pick<Plans, "words">;
   layout: PlanLayout;
-  /**
-   * For each policy with its own rows: the plans that `putPlans` last wrote. The entry is deleted
-   * when a row changes.
-   */
+  /** For each policy: the plans that `putPlans` last wrote. The entry is deleted when one changes. */
   readonly written: Map<string, PolicyPlans["rows"]>;
   /**
    * The changes since the last save. The object is replaced when the table is saved (U5 of
@@ -49,7 +46,7 @@ export interface PlanWriter {
   unsaved: Unsaved;
 }
 
-/** Switches to a new layout, and writes all groups and plans into it. */
+/** Switches to a new layout, and writes the groups and plans that its rows do not have yet. */
 export function putPlans(
   writer: PlanWriter,
   layout: PlanLayout,
@@ -64,17 +61,20 @@ export function putPlans(
   }
 
   groups.forEach(({ shares }, group) => {
+    if (layout.groups.row === oldLayout.groups.row) writeSlots(writer, group);
     writeGroup(writer, { group, shares });
   });
 
   // New shared rows never overlap those in force, and are published only after they are written.
   const isUnread = layout.shared?.row !== oldLayout.shared?.row;
+  // A layout from another thread has a copy of the object.
+  if (!isUnread && layout.shared !== null)
+    knownRows.set(layout.shared, findKnownRows(oldLayout.shared!));
+
   const writeRows = createRowWriter(writer, isUnread);
   for (const { policy, rows } of policies) {
-    const run = layout.policies.get(policy)!;
-    if (writer.written.get(policy) !== rows) writeRows(run, rows);
-    // An index moves with each layout, so it is always rewritten.
-    if (!isRowIndex(run.row)) writer.written.set(policy, rows);
+    if (writer.written.get(policy) !== rows) writeRows(layout.policies.get(policy)!, rows);
+    writer.written.set(policy, rows);
   }
 }
 
@@ -97,6 +97,13 @@ export function writePlans(
   return changedWords;
 }
 
+/** Updates the slots of a group that has kept its rows, since they follow the configured weights. */
+function writeSlots({ plans, layout, unsaved }: PlanWriter, group: number): void {
+  const [row, form] = [layout.groups.rows[group]!, layout.forms[group]];
+  if (form !== undefined && setSlots(plans.words, row * PLAN_ROW_WORDS, form) > 0)
+    noteRows(unsaved, row, countGroupRows(form));
+}
+
 /**
  * Writes the weights (`shares`) of a group of endpoints, and returns the number of changed words.
  */
@@ -104,7 +111,7 @@ function writeGroup(
   { plans, layout, unsaved }: PlanWriter,
   { group, shares }: GroupChange,
 ): number {
-  const form = layout.groups.forms[group];
+  const form = layout.forms[group];
   if (form === undefined) return 0;
 
   const row = layout.groups.rows[group]!;
@@ -143,10 +150,14 @@ function createRowWriter(writer: PlanWriter, isUnread = false): RowWriter {
 }
 
 /**
- * Returns the shared rows that this thread has appended. A thread that takes over from another one
+ * The shared rows that this thread has appended. A thread that takes over from another one
  * knows none of that thread's rows, and appends its own.
  */
-const findKnownRows = remembered((_: SharedRows): KnownRows => new Map());
+const knownRows = new WeakMap<SharedRows, KnownRows>();
+
+function findKnownRows(shared: SharedRows): KnownRows {
+  return getOrCompute(knownRows, shared, () => new Map());
+}
 
 /**
  * Creates the writer for policies that have an index: one word per region, with the number of a

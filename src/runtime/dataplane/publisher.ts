@@ -47,6 +47,7 @@ import { isRowIndex, needsRenewal } from "../../serving/table/shared-rows.ts";
 import { createImage, type TableImage } from "../../serving/table/table-image.ts";
 import type { PlansChange, PolicyPlans } from "../../steering/planning/effect.ts";
 import { outlineAt } from "../../steering/rules/plan-vectors.ts";
+import { keepLayout } from "./kept-layout.ts";
 import type { Memory } from "./memory.ts";
 import {
   allocatePlans,
@@ -176,14 +177,12 @@ export function publish(publisher: Publisher, change: Publication): Published | 
 
 function tryPublish(publisher: Publisher, change: Publication): Published | readonly Fault[] {
   const { plans, steering } = change;
+  if (plans === undefined) return publishLayout(publisher, change, null);
 
   // Changes may arrive faster than the periodic cleanup frees their rows, and would fill plan memory.
-  if (plans !== undefined) reclaimAll(publisher);
-  return publishLayout(
-    publisher,
-    change,
-    plans === undefined ? null : allocatePlans(publisher, plans, steering),
-  );
+  reclaimAll(publisher);
+  const kept = lacksSpareRows(publisher) ? null : keepLayout(publisher, change, plans.groups);
+  return publishLayout(publisher, change, kept ?? allocatePlans(publisher, plans, steering));
 }
 
 /** Whether the rows that policies share are running out, so that `renewSharedRows` is due. */

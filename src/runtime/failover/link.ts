@@ -115,7 +115,6 @@ export function createFailover(options: FailoverOptions): Failover {
         replayUntil(link, "done");
         link.channel.port.close();
         link.channel = null;
-        link.options.writer.written.clear();
         options.onNotes(link.notes.splice(0));
       }
       link.runner.releaseProber()?.close();
@@ -247,6 +246,7 @@ function handOver(link: Link, channel: FailoverChannel): void {
     node: { name, cluster },
     ...state,
   } satisfies Request);
+  writer.written.clear();
   link.channel = channel;
   link.latest = Number.NEGATIVE_INFINITY;
   link.handedAt = link.options.now();
@@ -277,7 +277,6 @@ function takeBack(link: Link): void {
   const { core, writer, node, now, onWritten, post } = link.options;
   link.channel = null;
   link.runner = openRunner(link.options, () => link);
-  writer.written.clear();
   writer.unsaved.isAll = true;
 
   const healthEvents = [...link.clusterNews.values()].flatMap(

@@ -108,7 +108,7 @@ export function groupSize(word: number): number {
  * refer to the group yet.
  */
 export function shapeGroup(words: Int32Array, group: number, form: GroupForm): void {
-  const { members, slotBits, unit } = form;
+  const { members, slotBits } = form;
   words[group] = members.length | (slotBits << 16);
   words.fill(0, group + 1, group + HEAD_WORDS);
 
@@ -119,32 +119,36 @@ export function shapeGroup(words: Int32Array, group: number, form: GroupForm): v
     words[member + (at.GROUP_MEMBER_HASH_SEED >> 2)] = seed;
     words[member + ACCEPT] = 0;
   });
-  if (slotBits === 0) return;
-
-  // The slots follow the members, two in each word.
-  const slots = buildSlotTable(members, slotBits, unit);
-  const first = group + HEAD_WORDS + members.length * MEMBER_WORDS;
-  for (let i = 0; i < slots.length; i += 2)
-    words[first + i / 2] = slots[i]! | (slots[i + 1]! << 16);
+  setSlots(words, group, form);
 }
 
-/** Places the members by hash, with linear probing (L1). A slot holds a member's index plus 1, or 0 if empty. */
-function buildSlotTable(
-  members: readonly GroupMember[],
-  slotBits: number,
-  unit: number,
-): Uint16Array {
+/**
+ * Places the members in the slots by hash, with linear probing (L1), and returns the number of words
+ * that changed. A slot holds a member's index plus 1, or 0 if empty. So any mix of old and new slots
+ * is valid, and readers may use the group meanwhile. The seeds are those in plan memory.
+ */
+export function setSlots(words: Int32Array, group: number, form: GroupForm): number {
+  const { members, slotBits, unit } = form;
+  if (slotBits === 0) return 0;
+
   const slots = new Uint16Array(2 ** slotBits);
   members.forEach((member, i) => {
+    const seed = words[group + HEAD_WORDS + i * MEMBER_WORDS + (at.GROUP_MEMBER_HASH_SEED >> 2)]!;
     for (let n = countSlots(member, unit); n > 0; n -= 1) {
       // Slot number `n` of the member gets a hash of its own. The factor is 2^32 divided by the
       // golden ratio.
-      let slot = mixHash(member.seed ^ Math.imul(n, 0x9e3779b1)) >>> (32 - slotBits);
+      let slot = mixHash(seed ^ Math.imul(n, 0x9e3779b1)) >>> (32 - slotBits);
       while (slots[slot] !== 0) slot = (slot + 1) % slots.length;
       slots[slot] = i + 1;
     }
   });
-  return slots;
+
+  // The slots follow the members, two in each word.
+  const first = group + HEAD_WORDS + members.length * MEMBER_WORDS;
+  let changed = 0;
+  for (let i = 0; i < slots.length; i += 2)
+    changed += storeWord(words, first + i / 2, slots[i]! | (slots[i + 1]! << 16));
+  return changed;
 }
 
 function countSlots({ weight }: GroupMember, unit: number): number {

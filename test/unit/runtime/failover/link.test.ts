@@ -28,6 +28,7 @@ const CONFIGS = [
   CONFIG.replace("pools:\n", "pools:\n  a: { endpoints: { x: { pop: iad, v4: 203.0.113.7 } } }\n"),
   CONFIG.replace("policies:\n", "policies:\n  a: { map: world, pool: web, order: nearest }\n"),
   CONFIG.replace("v4: 192.0.2.1 }", "v4: 192.0.2.1, drain: true }"),
+  CONFIG.replace("v4: 192.0.2.1 }", "v4: 192.0.2.1, weight: 7 }"),
 ];
 
 const openLoop = (onProbes: (report: ProberReport) => void): Loop =>
