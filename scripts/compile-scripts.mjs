@@ -55,10 +55,10 @@ export function describeEntry({ script, exports, loader, isModule, readAhead }) 
   return `require("${loader}").runEntry("${script}", ${JSON.stringify(readAhead)});\n`;
 }
 
-/** Names the scripts that an `import()` of `module` runs. `outputs` are those that the bundler lists. */
-export function listScriptsOf(module, outputs) {
+/** Names the scripts that an `import()` of the matching modules runs. `outputs` are those that the bundler lists. */
+export function listScriptsOf(pattern, outputs) {
   const files = new Set(
-    Object.keys(outputs).filter((file) => outputs[file].entryPoint?.endsWith(module)),
+    Object.keys(outputs).filter((file) => pattern.test(outputs[file].entryPoint ?? "")),
   );
   for (const file of files) {
     for (const { path, kind, external } of outputs[file].imports)

@@ -63,7 +63,7 @@ const UNUSED = [
   "light-my-request",
 ];
 /** What a thread imports at the request for an upgrade, when the files are already those of the next program. */
-const READ_AHEAD = "src/app/api/app.ts";
+const READ_AHEAD = /src\/(?:app\/api\/app|features\/[^/]+\/service)\.ts$/;
 /** Runs the scripts. */
 const LOADER = "workers/loader";
 /** Lists the packages in the program, so that a test can tell whether all are credited. */

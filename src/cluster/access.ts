@@ -36,7 +36,21 @@ export interface Cluster {
   awaitsFirstRows(): boolean;
 }
 
-const CLUSTER: ServiceKey<Cluster> = { name: "cluster" };
+export const NO_CLUSTER: ClusterReply = {
+  kind: "unreachable",
+  detail: "this server has no cluster",
+  hasNoCluster: true,
+};
+
+const SINGLE_SERVER: Cluster = {
+  effectiveRole: () => "leader",
+  role: () => "leader",
+  ask: async () => NO_CLUSTER,
+  survey: () => null,
+  awaitsFirstRows: () => false,
+};
+
+const CLUSTER: ServiceKey<Cluster> = { name: "cluster", standIn: SINGLE_SERVER };
 
 /**
  * A service that is listed before "cluster" in src/features/index.ts must not call this during its

@@ -21,11 +21,10 @@ import { createSaver } from "../../src/reconciler/jobs/saver.ts";
 import { guardsFiles } from "../../src/reconciler/reload/config-state.ts";
 import { createVoucherKeeper } from "../../src/reconciler/reload/table-voucher.ts";
 import { createServices } from "../../src/reconciler/service-host/create-services.ts";
-import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";
 import { createRulesKeeper } from "../../src/reconciler/service-host/saved-steering.ts";
 import {
   type Host,
-  type ServiceDefinition,
+  type ServiceEntry,
   type Services,
   type Thread,
 } from "../../src/reconciler/service-host/service.ts";
@@ -50,11 +49,11 @@ import { openSources } from "./sources.ts";
  */
 export function openHost(
   thread: Pick<Thread, "data" | "entries" | "post">,
-  definitions: readonly ServiceDefinition[],
+  serviceEntries: readonly ServiceEntry[],
   knownHealth: KnownHealth | null = null,
 ): ControlHost {
   const { data } = thread;
-  const { stateFolder, logLevel, udpPayloadSizeMax } = data.node;
+  const { stateFolder, logLevel } = data.node;
   const log = createLog({ thread: "control", level: logLevel });
   const memory = mapMemory(data.memory);
   const services = createServices();
@@ -80,7 +79,6 @@ export function openHost(
   );
   const { loop, saver, rules, voucher, firstTable } = openLoop(parts);
 
-  let explainer: Explainer | undefined;
   const host: ControlHost = {
     ...parts,
     loop,
@@ -88,14 +86,13 @@ export function openHost(
     voucher,
     firstTable,
     earlierPoints,
-    explainer: () => (explainer ??= createExplainer(memory, loop.core, udpPayloadSizeMax)),
     unsaved: saver.problem,
     hurrySave: saver.hurry,
     awaitSaved: () => voucher.awaitSaved(saver),
     reportProbes: (report) => reportProbes(host, report),
   };
 
-  services.open(definitions, host);
+  services.open(serviceEntries, host);
   for (const transition of sinceStart()) services.onTransition(transition);
   const apply = createApply(host, rules, resumeSteering(host, knownHealth));
   return host;

@@ -10,7 +10,9 @@
  * compiles the configuration again, and equal segments keep their places.
  */
 
+import { existsSync } from "node:fs";
 import { flushCompileCache } from "node:module";
+import { join } from "node:path";
 import type { MessagePort } from "node:worker_threads";
 import { service as apiService, createControlView } from "../../src/app/api/service.ts";
 import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
@@ -25,6 +27,8 @@ import { withTimeout } from "../../src/base/system/timeout.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { migrationService } from "../../src/migrations/service.ts";
 import { CATCH_UP_MS_MAX } from "../../src/reconciler/reload/table-voucher.ts";
+import { hasSteering, loadNeededServices } from "../../src/reconciler/service-host/create-services.ts";
+import { RULES_NAME } from "../../src/reconciler/service-host/saved-steering.ts";
 import {
   defineService,
   type Host,
@@ -67,10 +71,12 @@ export async function runControl(
 ): Promise<void> {
   const ticks = createTicks();
   const tickService = defineService("ticks", () => ({ metrics: ticks.families }));
+  const uses = { node: data.node, hasSteering: mayHaveSteering(data) };
+  const features = await loadNeededServices(featureServices, uses);
   const knownHealth = await awaitHandBack(data.handBack);
   const host = openHost(
     { data, entries, post },
-    [...featureServices, migrationService, apiService, tickService],
+    [...features, migrationService, apiService, tickService],
     knownHealth,
   );
   const { services } = host;
@@ -121,6 +127,13 @@ export async function runControl(
   ticks.stop();
   await close(host, api);
   post({ kind: "stopped", unsaved: host.unsaved() });
+}
+
+/** Services restore their state before the saved table or the first configuration is planned. */
+function mayHaveSteering({ lastGood, node }: ControlData): boolean {
+  // The configuration is not read yet, or is packed.
+  if (lastGood === null || Array.isArray(lastGood)) return true;
+  return hasSteering(lastGood.state) || existsSync(join(node.stateFolder, RULES_NAME));
 }
 
 function releaseMemory(): void {

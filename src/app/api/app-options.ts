@@ -40,6 +40,8 @@ export interface AppOptions extends Passer {
   /** Without it, only plain HTTP on a loopback address is served. */
   readonly access?: Access | null;
   readonly sessions?: SessionService | undefined;
+  /** The application is created when this has resolved, because routes may use any service. */
+  readonly loadServices?: (() => Promise<void>) | undefined;
   readonly onRefused?: (why: Refusal) => void;
   readonly onBrowserRequest?: (request: BrowserRequest) => void;
   /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A listener of the API that loads the application (app.ts) at its first connection. Fastify and the
- * routes take a tenth of a small server's start and memory, and many servers are seldom asked.
+ * A listener of the API that loads the application (app.ts) and the late services at its first connection.
+ * Fastify and the routes take a tenth of a small server's start and memory, and many servers are seldom asked.
  *
  * An upgrade replaces the files of the program before it sends its request. So the compiled program
  * reads these scripts at its start (`READ_AHEAD` in scripts/compile.mjs), and the sources are imported at once.
@@ -43,6 +43,7 @@ export async function createListener(options: AppOptions): Promise<Listener> {
 }
 
 async function loadApp(options: AppOptions): Promise<FastifyInstance> {
+  await options.loadServices?.();
   const app = (await importApp()).createApp(options);
   await app.ready();
   // At this event an HTTP server begins to track its connections and their timeouts.

@@ -36,6 +36,7 @@ export interface ApiOptions {
   /** Without it, only a loopback address can be listened on, and without TLS. */
   readonly access?: Access | null;
   readonly sessions?: AppOptions["sessions"];
+  readonly loadServices?: AppOptions["loadServices"];
   readonly onRefused?: (why: Refusal) => void;
   readonly onBrowserRequest?: NonNullable<AppOptions["onBrowserRequest"]>;
   readonly onChange?: (entry: AuditDocument) => void;

@@ -7,7 +7,7 @@
  */
 
 import { join } from "node:path";
-import { service as measuringService } from "../../features/measuring/service.ts";
+import type { MeasuringService } from "../../features/measuring/service.ts";
 import { type SessionService, service as sessionService } from "../../features/sessions/service.ts";
 import { service as statusService } from "../../features/status/service.ts";
 import { type StoredTokens, service as tokenService } from "../../features/tokens/service.ts";
@@ -15,7 +15,7 @@ import type { ConfigurationState } from "../../reconciler/reload/config-state.ts
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { TransferReport } from "../../runtime/dataplane/transfer-link.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
-import type { ControlView } from "../../runtime/http/view.ts";
+import type { ControlView, ServiceKey } from "../../runtime/http/view.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { openAuditFile } from "../../runtime/telemetry/audit-file.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -49,8 +49,12 @@ export interface ApiServiceOptions {
   readonly stored?: StoredTokens;
   readonly sessions?: SessionService;
   readonly onBrowserRequest?: NonNullable<AppOptions["onBrowserRequest"]>;
+  readonly loadServices?: AppOptions["loadServices"];
   readonly log: Log;
 }
+
+/** It loads late, so its file is not imported. */
+const MEASURING: ServiceKey<MeasuringService> = { name: "measuring" };
 
 export const service = defineService("api", ({ data, configuration, services, log }) =>
   createApiService({
@@ -58,7 +62,8 @@ export const service = defineService("api", ({ data, configuration, services, lo
     configuration,
     stored: services.get(tokenService),
     sessions: services.get(sessionService),
-    onBrowserRequest: services.get(measuringService).noteRequest,
+    onBrowserRequest: (request) => services.get(MEASURING).noteRequest(request),
+    loadServices: services.loadAll,
     log,
   }),
 );
@@ -84,7 +89,7 @@ export function createControlView(host: Host): Omit<ControlView, "audit"> {
 }
 
 export function createApiService(options: ApiServiceOptions): ApiService {
-  const { node, configuration, stored, sessions, onBrowserRequest, log } = options;
+  const { node, configuration, stored, sessions, onBrowserRequest, loadServices, log } = options;
   const access = (): NodeConfig["apiAccess"] => configuration.state.loaded.node.apiAccess;
   const { stateFolder } = node;
   const refusalCounts = new Map<Refusal, number>();
@@ -122,6 +127,7 @@ export function createApiService(options: ApiServiceOptions): ApiService {
         onChange,
         access: credentials,
         sessions,
+        loadServices,
         ...(onBrowserRequest && { onBrowserRequest }),
         onRefused: (reason) => refusalCounts.set(reason, (refusalCounts.get(reason) ?? 0) + 1),
       };

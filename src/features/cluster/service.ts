@@ -6,8 +6,8 @@
  * clients. The store has the changes made at run time. Commands come from the cluster thread, and
  * `post` replies to it.
  *
- * Every server has this service. Parts that are rarely needed are imported at their first use, to keep
- * the start short.
+ * A single server has this service only for the API. Parts that are rarely needed are imported at their
+ * first use, to keep the start short.
  */
 
 import { reasonOf } from "../../base/common/reason.ts";

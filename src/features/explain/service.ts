@@ -2,6 +2,7 @@
 /** Explains an answer from the table in force; src/reconciler/service-host/explainer.ts does the work. */
 
 import { explainChain } from "../../reconciler/service-host/explain-chain.ts";
+import { findExplainer } from "../../reconciler/service-host/explainer.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
@@ -22,12 +23,12 @@ export interface ExplainService extends Service {
 
 export const service = defineService(
   "explain",
-  ({ memory, explainer, loop }): ExplainService => ({
+  (host): ExplainService => ({
     explain: (query) =>
-      currentRoot(memory.control) === 0
+      currentRoot(host.memory.control) === 0
         ? { error: "the server has not loaded its zones yet: see `azimuth status`" }
-        : explainChain(explainer(), query),
+        : explainChain(findExplainer(host), query),
     steeredNames: (query) =>
-      finishInSlices(findNames(servingConfiguration(loop.core).desired.zones, query)),
+      finishInSlices(findNames(servingConfiguration(host.loop.core).desired.zones, query)),
   }),
 );

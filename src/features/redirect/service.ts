@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Chooses the endpoints of a client for programs that do not use DNS. */
 
+import { findExplainer } from "../../reconciler/service-host/explainer.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { maySendPrivateSubnet } from "../../serving/answer/access.ts";
 import { setClient } from "../../serving/answer/locate.ts";
@@ -24,7 +25,8 @@ export interface SelectService extends Service {
 /** The interface behind a link-local address, as in `fe80::1%eth0`. */
 const ZONE_ID = /%.*/;
 
-export const service = defineService("redirect", ({ memory, explainer }): SelectService => {
+export const service = defineService("redirect", (host): SelectService => {
+  const { memory } = host;
   const { buffer, byteOffset, byteLength } = memory.settings;
   const settings = new Uint8Array(buffer, byteOffset, byteLength);
   const located: Client = { family: 4, high: 0, low: 0, scopeBase: 0 };
@@ -44,10 +46,11 @@ export const service = defineService("redirect", ({ memory, explainer }): Select
     isPrivate,
     select(name, client, type, caller) {
       if (currentRoot(memory.control) === 0) return null;
-      if (caller === null) return explainer().select(name, client, type);
+      const explainer = findExplainer(host);
+      if (caller === null) return explainer.select(name, client, type);
 
       const address = caller.replace(ZONE_ID, "");
-      return explainer().select(name, isForged(client, address) ? address : client, type, address);
+      return explainer.select(name, isForged(client, address) ? address : client, type, address);
     },
   };
 });

@@ -3,57 +3,69 @@
  * Creates the set of all services, which calls each hook on all of them and combines the results.
  */
 
-import type { ServiceKey } from "../../runtime/http/view.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
-import type { Service, Services, ZoneTrouble } from "./service.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { LateService, Service, ServiceEntry, Services, Uses, ZoneTrouble } from "./service.ts";
+import { ServiceList } from "./service-list.ts";
+
+export const hasSteering = ({ pops, pools, probes, maps, policies }: DesiredState): boolean =>
+  [pops, pools, probes, maps, policies].some(({ length }) => length > 0);
+
+/** Replaces the late services that are needed from the start by their definitions. */
+export function loadNeededServices(entries: readonly ServiceEntry[], uses: Uses) {
+  return Promise.all(
+    entries.map((entry) => ("load" in entry && isNeeded(entry, uses) ? entry.load() : entry)),
+  );
+}
+
+/** The other servers of a cluster, and a collector of metrics, ask all services without the API. */
+const isNeeded = (service: LateService, uses: Uses): boolean =>
+  Boolean(uses.node.cluster ?? uses.node.otlp) || service.isNeeded(uses);
+
+/** A search calls this hook for every zone. */
+const listWithZoneTrouble = remembered((services: readonly Service[]) =>
+  services.filter(({ zoneTrouble }) => zoneTrouble !== undefined),
+);
 
 export function createServices(): Services {
-  const byName = new Map<string, Service>();
-  let services: readonly Service[] = [];
-  // Kept apart, because a search calls `zoneTrouble` for every zone.
-  let zoneTroubleServices = services;
-  const forEachService = (call: (service: Service) => void): void => services.forEach(call);
+  const list = new ServiceList();
 
   return {
-    open(definitions, host) {
-      for (const { name, create } of definitions) {
-        if (byName.has(name)) throw new Error(`two services have the name ${name}`);
-        byName.set(name, create(host));
-      }
-      services = [...byName.values()];
-      zoneTroubleServices = services.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
-    },
-    get<S>(key: ServiceKey<S>): S {
-      const service = byName.get(key.name);
-      if (service === undefined) throw new Error(`the service ${key.name} does not exist yet`);
-      return service as S;
-    },
+    open: (entries, host) => list.open(entries, host),
+    get: (key) => list.get(key),
+    loadAll: () => list.load(() => true),
 
-    configured: (loaded, state) => forEachService((service) => service.configured?.(loaded, state)),
-    confirmed: () => forEachService((service) => service.confirmed?.()),
-    tick: () => forEachService((service) => service.tick?.()),
-    onCommand: (command) => forEachService((service) => service.onCommand?.(command)),
-    onProbes: (report) => forEachService((service) => service.onProbes?.(report)),
-    onTransfer: (report) => forEachService((service) => service.onTransfer?.(report)),
-    onStore: (changes) => forEachService((service) => service.onStore?.(changes)),
-    storeLags: () => services.flatMap((service) => service.storeLags?.() ?? []),
-    onTransition: (transition) => forEachService((service) => service.onTransition?.(transition)),
+    configured(loaded, state) {
+      list.sendConfigured((service) => service.configured?.(loaded, state));
+      const uses = { node: loaded.node, hasSteering: hasSteering(state) };
+      void list.load((service) => isNeeded(service, uses));
+    },
+    confirmed: () => list.send((service) => service.confirmed?.()),
+    tick: () => list.send((service) => service.tick?.()),
+    onCommand: (command) => list.send((service) => service.onCommand?.(command)),
+    onProbes: (report) => list.send((service) => service.onProbes?.(report)),
+    onTransfer: (report) => list.send((service) => service.onTransfer?.(report)),
+    onTransition: (transition) => list.send((service) => service.onTransition?.(transition)),
+    // A new service reads the store by itself, so earlier changes would set it back.
+    onStore: (changes) => list.running.forEach((service) => void service.onStore?.(changes)),
+    storeLags: () => list.running.flatMap((service) => service.storeLags?.() ?? []),
 
-    metrics: () => services.flatMap((service) => service.metrics?.() ?? []),
-    warnings: () => services.flatMap((service) => service.warnings?.() ?? []),
+    metrics: () => list.running.flatMap((service) => service.metrics?.() ?? []),
+    warnings: () => list.running.flatMap((service) => service.warnings?.() ?? []),
     symptoms: () =>
       Promise.all(
-        services.map(
+        list.running.map(
           async (service) =>
             service.symptoms?.() ?? symptomsFromWarnings("other", service.warnings?.() ?? []),
         ),
       ),
-    statusPart: () => Object.assign({}, ...services.map((service) => service.statusPart?.())),
-    zonePart: (apex) => Object.assign({}, ...services.map((service) => service.zonePart?.(apex))),
+    statusPart: () => Object.assign({}, ...list.running.map((service) => service.statusPart?.())),
+    zonePart: (apex) => Object.assign({}, ...list.running.map((service) => service.zonePart?.(apex))),
     /** Returns the first error, or else the last warning. */
     zoneTrouble(apex) {
       let worst: ZoneTrouble | null = null;
-      for (const service of zoneTroubleServices) {
+      for (const service of listWithZoneTrouble(list.running)) {
         worst = service.zoneTrouble!(apex) ?? worst;
         if (worst?.severity === "error") break;
       }
@@ -61,11 +73,11 @@ export function createServices(): Services {
     },
     /** Only the first service with this hook is asked. */
     aliasTargets: () =>
-      services.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
+      list.running.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
     raiseSerials: async (apexes) =>
-      services.find((service) => service.raiseSerials)?.raiseSerials?.(apexes) ?? new Map(),
+      list.running.find((service) => service.raiseSerials)?.raiseSerials?.(apexes) ?? new Map(),
     surveyPart(question) {
-      for (const service of services) {
+      for (const service of list.running) {
         const part = service.surveyPart?.(question) ?? null;
         if (part !== null) return part;
       }
@@ -75,14 +87,14 @@ export function createServices(): Services {
      * Fields of later services overwrite those of earlier ones, except that all warnings are kept.
      */
     reportPart() {
-      const parts = services.map((service) => service.reportPart?.());
+      const parts = list.running.map((service) => service.reportPart?.());
       return Object.assign({}, ...parts, {
         warnings: parts.flatMap((part) => part?.warnings ?? []),
       });
     },
 
     async previewRevision(next) {
-      const effects = await Promise.all(services.map((service) => service.previewRevision?.(next)));
+      const effects = await Promise.all(list.running.map((service) => service.previewRevision?.(next)));
       return {
         overridden: effects.flatMap((effect) => effect?.overridden ?? []),
         broken: effects.flatMap((effect) => effect?.broken ?? []),
@@ -91,16 +103,19 @@ export function createServices(): Services {
       };
     },
     async rowsOfDeletion(apex) {
-      const parts = await Promise.all(services.map((service) => service.rowsOfDeletion?.(apex)));
+      const parts = await Promise.all(list.running.map((service) => service.rowsOfDeletion?.(apex)));
       return {
         reads: parts.flatMap((part) => part?.reads ?? []),
         writes: parts.flatMap((part) => part?.writes ?? []),
       };
     },
 
-    stopping: () => forEachService((service) => service.stopping?.()),
+    stopping() {
+      list.close();
+      list.send((service) => service.stopping?.());
+    },
     async close() {
-      await Promise.all(services.map((service) => service.close?.()));
+      await Promise.all(list.running.map((service) => service.close?.()));
     },
   };
 }

@@ -11,6 +11,7 @@
  */
 
 import { addressFromText } from "../../base/common/address.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import { COUNTER_BLOCK_WORDS } from "../../base/layout/gen/counters.ts";
 import {
   ALLOW_ROW_SIZE,
@@ -44,6 +45,7 @@ import type { CoreView } from "../core/state.ts";
 import { explainPlanning } from "./explain-planning.ts";
 import { toShownEndpoint, withoutHidden } from "./hidden-ids.ts";
 import { findClientInRegion } from "./region-client.ts";
+import type { Host } from "./service.ts";
 
 export interface Explainer {
   /** `allowQuery` is enforced if the query names a client or a region, unless `ignoresAccess` is set. */
@@ -64,6 +66,11 @@ const CLIENT_UNLISTED = "0.0.0.0";
 const ECS_FAMILY = { v4: 1, v6: 2 } as const;
 
 const admitEverybody = (): boolean => true;
+
+/** The explainer of a running server. It is created at its first use, since it has a kernel of its own. */
+export const findExplainer = remembered(({ memory, loop, data }: Host) =>
+  createExplainer(memory, loop.core, data.node.udpPayloadSizeMax),
+);
 
 /**
  * Creates a kernel that answers from `memory` and has its own counters, so that it changes no

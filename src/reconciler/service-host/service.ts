@@ -9,7 +9,8 @@
  *     warnings: () => (host.unsaved() === null ? [] : ["the state folder cannot be written"]),
  *   }));
  *
- * A service is created before the first table, so its file imports no large library.
+ * A service is created before the first table, so its file imports no large library. A late service is
+ * loaded only when the configuration needs it, or at the first connection to the API (service-list.ts).
  */
 
 import type { Memory } from "../../runtime/dataplane/memory.ts";
@@ -23,6 +24,7 @@ import type {
   ControlReport,
   LastGood,
 } from "../../runtime/threads/messages.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
 import type {
   HistoryPoints,
   ReloadResult,
@@ -45,7 +47,6 @@ import type { Loop } from "../jobs/loop.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import type { RolloutReview } from "../live-review/rollout.ts";
 import type { Configuration } from "../reload/configuration.ts";
-import type { Explainer } from "./explainer.ts";
 
 /** A revision of a cluster that is about to be applied, without the changes of the store. */
 export interface NextRevision {
@@ -207,11 +208,6 @@ export interface Results {
   readonly transitions: TransitionRing;
   /** Query rates and answer times of the last run; saved in one file with its transitions. */
   readonly earlierPoints: HistoryPoints | null;
-  /**
-   * Returns the explainer of `azimuth explain`. It is created at its first use, since it has its
-   * own instance of the answering code.
-   */
-  readonly explainer: () => Explainer;
   /** Why the state folder cannot be written; null if it can. */
   readonly unsaved: () => string | null;
   /** Saves the table soon, without the usual pause between saves. */
@@ -228,6 +224,22 @@ export interface Host extends Thread, Sources, Results {}
 export interface ServiceDefinition<S extends Service = Service> extends ServiceKey<S> {
   readonly create: (host: Host) => S;
 }
+
+/** What decides whether a late service is needed. */
+export interface Uses {
+  readonly node: NodeConfig;
+  /** The server has POPs, pools, probes, maps or policies. */
+  readonly hasSteering: boolean;
+}
+
+/** A service that has no work, and so nothing to report, until `isNeeded` or a request of the API. */
+export interface LateService {
+  readonly name: string;
+  readonly isNeeded: (uses: Uses) => boolean;
+  readonly load: () => Promise<ServiceDefinition>;
+}
+
+export type ServiceEntry = ServiceDefinition | LateService;
 
 export interface ZoneTrouble {
   /** `error`: clients get no answer, or will soon. */
@@ -247,8 +259,10 @@ export function defineService<S extends Service>(
 export interface Services extends Required<Omit<Service, "symptoms">> {
   /** One list for each service. A service without this hook contributes its warnings. */
   symptoms(): Promise<readonly Symptoms[]>;
-  /** Creates the services. No hook is called until all of them exist. */
-  open(definitions: readonly ServiceDefinition[], host: Host): void;
+  /** Creates the services, except the late ones. No hook is called until all of them exist. */
+  open(entries: readonly ServiceEntry[], host: Host): void;
+  /** Resolves when the late services exist too. */
+  loadAll(): Promise<void>;
   /** During its creation a service can get only those before it in the list. */
   get<S>(service: ServiceKey<S>): S;
   close(): Promise<void>;

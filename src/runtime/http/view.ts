@@ -15,6 +15,8 @@ import type { AuditQuery } from "../telemetry/audit-file.ts";
 export interface ServiceKey<S> {
   readonly name: string;
   readonly create?: (host: never) => S;
+  /** Takes the place of a late service that is not loaded. */
+  readonly standIn?: S;
 }
 
 export interface ControlView {

@@ -15,7 +15,7 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../../base/layout/gen/counters.ts";
-import type { Cluster, ClusterRole } from "../../../cluster/access.ts";
+import { type Cluster, type ClusterRole, NO_CLUSTER } from "../../../cluster/access.ts";
 import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
 import {
   clusterFamilies,
@@ -105,8 +105,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   let figures: SharedArrayBuffer | null = null;
 
   const ask: ClusterService["ask"] = async (question) => {
-    if (cluster === null)
-      return { kind: "unreachable", detail: "this server has no cluster", hasNoCluster: true };
+    if (cluster === null) return NO_CLUSTER;
 
     const { askCluster } = await import("../../../cluster/client.ts");
     // The API writes its own audit entry, with the token. The cluster thread must not write a second one.
