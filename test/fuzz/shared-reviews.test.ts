@@ -188,3 +188,33 @@ test("the impact on many policies lists the largest moves, and sums up the other
   assert.equal(many.moves[0].policy, "n99");
   assert.equal(many.moreMoves.moves, 100 * single.moves.length - 40);
 });
+
+test("the preview of each policy equals that of a server with no other policy", (t) => {
+  const { sections, oneOf } = drawSections(30);
+  // These differ from each other only in a TTL, or in the size of a share.
+  const alike = range(6).map((i) => ({
+    ttlSecs: 20 + i,
+    pools: [{ pool0: oneOf(0, 1, 9), pool1: 1 + i }, "pool2"],
+  }));
+  const { core, feed } = start(t, {
+    ...sections,
+    policies: {
+      ...sections.policies,
+      ...Object.fromEntries(alike.map((policy, i) => [`s${i}`, policy])),
+    },
+  }).compiled;
+
+  for (const now of range(12).map((i) => 5000 * i)) {
+    const subject = oneOf(`pop${oneOf(...range(POPS))}`, oneOf("pool0", "pool1", "pool2"));
+    const states = force(core, oneOf("drain", "down"), subject) ?? [];
+    const alone = [...core.policies].map((entry) =>
+      previewForced({ ...core, policies: new Map([entry]) }, states, now),
+    );
+    const { moves } = previewForced(core, states, now);
+    assert.deepEqual(
+      moves,
+      alone.flatMap((preview) => preview.moves),
+    );
+    if (now % 3 === 0) feed({ kind: "forced", now, unixMs: now, states, why: null });
+  }
+});

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Describes for the preview of a command (preview.ts) where the clients of one policy move, and what they lose. */
 
-import { append } from "../../base/common/append.ts";
-import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
-import type { Comparer } from "./moves/compare.ts";
+import type { Cohort } from "./moves/compare.ts";
 import { type Loss, listServiceLosses, type Served, serviceLevels } from "./served.ts";
 import type { PolicyRecord } from "./state.ts";
 
@@ -54,41 +53,97 @@ const compareServed = remembered((old: Served) =>
   }),
 );
 
-/** Returns the moves of a policy's regions, and what is left for the clients who lose. */
-export function previewPolicy(comparer: Comparer, { structure }: PolicyRecord) {
-  type Move = Omit<Preview["moves"][number], "policy" | "regions">;
-  const movers = new Map<string, { readonly move: Move; readonly regions: number[] }>();
-  /** The regions that lose, by the words for what is left to them. */
-  const losersByWords = new Map<string, number[]>();
-  // The keys of `losersByWords` that mean an empty answer.
-  const denials = new Set<string>();
+/** Regions that have something in common, ascending. */
+interface Affected {
+  readonly regions: readonly number[];
+}
 
-  for (const { before, after, clients } of comparer.listChanges(structure.policy.id)) {
-    const { losses, key, move } = compareServed(before.findServed())(after.findServed());
-    for (const loss of losses) {
-      const words = describeRemainder(loss);
-      if (loss.level === serviceLevels.NONE) denials.add(words);
-      append(
-        getOrCompute(losersByWords, words, () => []),
-        clients,
-      );
+type Move = Omit<Preview["moves"][number], "policy" | "regions">;
+
+/** What a change does to some regions. */
+export interface Effects {
+  /** By a text of the move. */
+  readonly moves: ReadonlyMap<string, Affected & { readonly move: Move }>;
+  /** By the words for what is left to the clients. */
+  readonly losses: ReadonlyMap<string, Affected & { readonly loss: Loss }>;
+}
+
+export function listEffects(cohorts: readonly Cohort[]): Effects {
+  return joinEffects(
+    cohorts.map(({ before, after, clients: regions }) => {
+      const { losses, key, move } = compareServed(before.findServed())(after.findServed());
+      return {
+        moves: new Map(move === null ? [] : [[key, { move, regions }]]),
+        losses: new Map(losses.map((loss) => [describeRemainder(loss), { loss, regions }])),
+      };
+    }),
+  );
+}
+
+const hasAny = ({ moves, losses }: Effects): boolean => moves.size + losses.size > 0;
+
+/** Policies with the same locations divide their regions alike. The list is by line. */
+const findSelected = remembered((_: Effects) =>
+  remembered((_lineOf: Uint16Array): Effects[] => []),
+);
+
+/** The effects on the regions that a policy gives to this line. */
+export function selectEffects(effects: Effects, lineOf: Uint16Array, line: number): Effects {
+  if (!hasAny(effects)) return effects;
+
+  const select = <T extends Affected>(all: ReadonlyMap<string, T>) =>
+    new Map(
+      [...all].flatMap(([key, affected]) => {
+        const regions = affected.regions.filter((region) => lineOf[region] === line);
+        return regions.length === 0 ? [] : [[key, { ...affected, regions }] as const];
+      }),
+    );
+  const byLine = findSelected(effects)(lineOf);
+  return (byLine[line] ??= { moves: select(effects.moves), losses: select(effects.losses) });
+}
+
+function joinEffects(parts: readonly Effects[]): Effects {
+  const join = <T extends Affected>(maps: readonly ReadonlyMap<string, T>[]) => {
+    const joined = new Map<string, T>();
+    for (const [key, entries] of Map.groupBy(
+      maps.flatMap((map) => [...map]),
+      ([key]) => key,
+    )) {
+      const [, first] = entries[0]!;
+      const regions = entries.flatMap(([, { regions }]) => regions).sort((a, b) => a - b);
+      joined.set(key, { ...first, regions });
     }
-    if (move !== null)
-      append(getOrCompute(movers, key, () => ({ move, regions: [] })).regions, clients);
-  }
+    return joined;
+  };
 
-  const sorted = Array.from(movers.values(), ({ move, regions }) => ({
-    ...move,
-    regions: regions.sort((a, b) => a - b).map((region) => structure.regions[region]!.name),
-  })).sort((a, b) => b.regions.length - a.regions.length);
-  const losses = [...losersByWords].map(([words, losing]) => {
-    const loss = `with this change, ${describeClients(losing, structure)} get ${words}`;
+  const some = parts.filter(hasAny);
+  if (some.length === 1) return some[0]!;
+  return {
+    moves: join(some.map(({ moves }) => moves)),
+    losses: join(some.map(({ losses }) => losses)),
+  };
+}
+
+/** Returns the moves of a policy's regions, and what is left for the clients who lose. */
+export function previewPolicy(structure: PolicyRecord["structure"], parts: readonly Effects[]) {
+  const effects = joinEffects(parts);
+  const byFirstRegion = (a: Affected, b: Affected): number => a.regions[0]! - b.regions[0]!;
+
+  const moves = [...effects.moves.values()]
+    .sort((a, b) => b.regions.length - a.regions.length || byFirstRegion(a, b))
+    .map(({ move, regions }) => ({
+      ...move,
+      regions: regions.map((region) => structure.regions[region]!.name),
+    }));
+  const losses = [...effects.losses.values()].sort(byFirstRegion).map(({ loss, regions }) => {
+    const text = `with this change, ${describeClients(regions, structure)} get ${describeRemainder(loss)}`;
     // Some clients get an empty answer while others get addresses. A resolver may share the empty
     // one.
-    const isPartialDenial = denials.has(words) && losing.length < structure.regions.length;
-    return isPartialDenial ? `${loss}. ${SHARED_DENIAL}. ${DRAIN_ADVICE}` : loss;
+    const isPartialDenial =
+      loss.level === serviceLevels.NONE && regions.length < structure.regions.length;
+    return isPartialDenial ? `${text}. ${SHARED_DENIAL}. ${DRAIN_ADVICE}` : text;
   });
-  return { losses, moves: sorted };
+  return { losses, moves };
 }
 
 function describeRemainder({ level, family }: Loss): string {
@@ -106,7 +161,7 @@ function describeClients(
   { policy, regions, lines, lineOf }: PolicyRecord["structure"],
 ): string {
   const rowOf = (region: number): string => lines[lineOf[region]!]!.location;
-  const rows = [...new Set(losing.toSorted((a, b) => a - b).map(rowOf))];
+  const rows = [...new Set(losing.map(rowOf))];
 
   // An endpoint may be down for some regions alone.
   const isPartOfRows =

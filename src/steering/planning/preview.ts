@@ -19,19 +19,18 @@ import { describeRules } from "../resource/equal-policies.ts";
 import { isBranch } from "../resource/shares.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import { exportLearnedBalance } from "../rules/learned.ts";
-import { compareStrengths } from "../rules/planner.ts";
 import { isScored } from "../rules/preferences.ts";
 import type { Strength } from "../rules/strength.ts";
 import { applyPoolDelays, type Delays } from "./delays.ts";
 import { buildForcedTable, type ForcedTable } from "./forced.ts";
 import { overlayForced } from "./forced-verdicts.ts";
 import { warnOfDeadDestinations, warnOfThinPools } from "./move-warnings.ts";
-import { Comparer } from "./moves/compare.ts";
-import { createScenes, type Plans, selectBalancedPlans } from "./moves/scene.ts";
+import { Comparer, type Pair } from "./moves/compare.ts";
+import { createScenes, selectBalancedPlans } from "./moves/scene.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { planAll } from "./plan.ts";
-import { createRecordUpdater } from "./plan-records.ts";
-import { type Preview, previewPolicy } from "./preview-moves.ts";
+import { createLineComparer } from "./preview-lines.ts";
+import { listEffects, type Preview, previewPolicy } from "./preview-moves.ts";
 import {
   type PlannedWith,
   type PolicyRecord,
@@ -99,12 +98,12 @@ export function previewForced(
 function comparePolicies(
   core: SteeringCore,
   verdictsBySide: readonly (readonly EndpointVerdict[])[],
-  strengthsBySide: readonly (readonly Strength[])[],
+  strengthsBySide: Pair<readonly Strength[]>,
   now: number,
 ) {
   // A policy that others refer to is covered by those.
   const inner = findInnerPolicies(servingConfiguration(core).desired);
-  const comparer = createComparer(strengthsBySide.map((strengths) => replan(core, strengths, now)));
+  const compareLines = createLineComparer(core.planned, strengthsBySide, now);
   const scoredMoves = compareScored(core, verdictsBySide, now);
 
   const byRules = new Map<string, ReturnType<typeof previewPolicy>>();
@@ -112,26 +111,11 @@ function comparePolicies(
     if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
 
     const rules = describeRules(record.structure.policy);
-    const { losses, moves } = getOrCompute(byRules, rules, () => previewPolicy(comparer, record));
+    const { losses, moves } = getOrCompute(byRules, rules, () =>
+      previewPolicy(record.structure, compareLines(record)),
+    );
     return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
   });
-}
-
-const createComparer = ([before, after]: readonly Plans[]): Comparer =>
-  new Comparer(createScenes([before!, after!]));
-
-/** The plans with these strengths. Those in force are kept where nothing affects them. */
-function replan(
-  { planned, policies }: SteeringCore,
-  strengths: readonly Strength[],
-  now: number,
-): Plans {
-  const changed = compareStrengths(planned.strengths, strengths);
-  const update = createRecordUpdater({ ...planned, strengths }, changed, now);
-  return {
-    planned: { ...planned, strengths },
-    find: (policy) => update(policies.get(policy)!.structure, policies.get(policy)),
-  };
 }
 
 /** Whether the endpoint with this index is out of service. */
@@ -233,13 +217,15 @@ function compareScored(
     ...core.desired,
     policies: core.desired.policies.filter(({ id }) => ids.has(id)),
   };
-  const comparer = createComparer(
-    versions.map((verdicts) =>
-      selectBalancedPlans(planAll(forkBalance(core), now, { ...core, desired, verdicts })),
-    ),
+  const [before, after] = versions.map((verdicts) =>
+    selectBalancedPlans(planAll(forkBalance(core), now, { ...core, desired, verdicts })),
   );
+  const comparer = new Comparer(createScenes([before!, after!]));
   return new Map(
-    Array.from(examples, ([rules, record]) => [rules, previewPolicy(comparer, record).moves]),
+    Array.from(examples, ([rules, { structure }]) => {
+      const effects = listEffects(comparer.listChanges(structure.policy.id));
+      return [rules, previewPolicy(structure, [effects]).moves];
+    }),
   );
 }
 

@@ -8,7 +8,7 @@
 
 import { sameValue } from "../../base/common/same-value.ts";
 import { diffPolicies } from "../resource/changes.ts";
-import { RETIMING_OPTIONS } from "../resource/gen/policy-options.ts";
+import { withoutTtls } from "../resource/equal-policies.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";
 import type { SteeringCore } from "./state.ts";
 
@@ -26,8 +26,10 @@ export function findRetimedPolicies(
   const { removed, put } = diffPolicies(desired, state);
   const inForce = ({ id }: Policy): Policy | undefined => policies.get(id)?.structure.policy;
   const changed = put.filter((policy) => !sameValue(inForce(policy), policy));
-  const isRetimed = (policy: Policy): boolean =>
-    sameValue(withoutTtls(inForce(policy)), withoutTtls(policy)) && !policy.skip;
+  const isRetimed = (policy: Policy): boolean => {
+    const old = inForce(policy);
+    return old !== undefined && sameValue(withoutTtls(old), withoutTtls(policy)) && !policy.skip;
+  };
   if (removed.length > 0 || changed.length === 0 || !changed.every(isRetimed)) return null;
 
   // A policy that others refer to is stored in their lines, as one with `skip` is in its own. The
@@ -37,11 +39,4 @@ export function findRetimedPolicies(
     if (structure.named?.some(({ id }) => ids.has(id))) return null;
   }
   return changed;
-}
-
-const NO_TTLS = Object.fromEntries(RETIMING_OPTIONS.map((key) => [key, undefined]));
-
-function withoutTtls(policy: Policy | undefined): Partial<Policy> | undefined {
-  if (policy === undefined) return undefined;
-  return { ...policy, ...NO_TTLS };
 }

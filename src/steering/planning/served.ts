@@ -145,14 +145,17 @@ function listServingPlaces(
   readonly pools: readonly string[];
   readonly named: boolean;
 } {
-  const serving = entries.flatMap(({ group, families }) =>
-    groups[group]!.endpoints.flatMap((endpoint, i) =>
-      (strengths[group]!.shares[i]!.answers & families) === 0 ? [] : [index.endpoints[endpoint]!],
-    ),
-  );
-  return {
-    pops: [...new Set(serving.map(({ pop }) => pop.id))].sort(),
-    pools: [...new Set(serving.map(({ pool }) => pool))].sort(),
-    named: serving.some(({ endpoint }) => endpoint.target !== null),
-  };
+  const [pops, pools] = [new Set<string>(), new Set<string>()];
+  let named = false;
+  for (const { group, families } of entries) {
+    const { shares } = strengths[group]!;
+    groups[group]!.endpoints.forEach((member, i) => {
+      if ((shares[i]!.answers & families) === 0) return;
+      const { pop, pool, endpoint } = index.endpoints[member]!;
+      pops.add(pop.id);
+      pools.add(pool);
+      named ||= endpoint.target !== null;
+    });
+  }
+  return { pops: [...pops].sort(), pools: [...pools].sort(), named };
 }

@@ -6,6 +6,7 @@
 import { remembered } from "../../base/common/remembered.ts";
 import { createKindCounter, type Kind } from "../../base/common/sorted-list.ts";
 import { listReferencedPolicyIds } from "./chain.ts";
+import { RETIMING_OPTIONS } from "./gen/policy-options.ts";
 import { hasShares } from "./shares.ts";
 import type { Policy } from "./types.ts";
 
@@ -13,6 +14,10 @@ import type { Policy } from "./types.ts";
 export const describeOptions = remembered(
   ({ id, match, copyOf, target, staged, ...options }: Policy) => JSON.stringify(options),
 );
+
+const NO_TTLS = Object.fromEntries(RETIMING_OPTIONS.map((key) => [key, undefined]));
+
+export const withoutTtls = (policy: Policy): Policy => ({ ...policy, ...NO_TTLS });
 
 /**
  * Policies with the same text have the same plans. A policy with chains or shares gets its id,

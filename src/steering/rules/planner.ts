@@ -17,12 +17,14 @@ import { hasAbsentGroups, planWithoutAbsent } from "./absent.ts";
 import { planFork } from "./fork-vectors.ts";
 import type { Section } from "./groups.ts";
 import {
+  type Fork,
   isFork,
   isSelfContained,
   type Line,
   newWalk,
   nextRank,
   type PolicyStructure,
+  type Step,
 } from "./lines.ts";
 import {
   buildVector,
@@ -137,12 +139,31 @@ export class Planner {
     return beside.every((group) => this.changed![group] === 0);
   }
 
+  /**
+   * A text that is equal for lines whose regions get the same groups, if their policies are self-contained and
+   * have the same options. Of a share it has only whether it is a standby.
+   */
+  describeKind(structure: PolicyStructure, index: number): string {
+    const line = structure.lines[index]!;
+    const fork = structure.branches && line.steps?.find(isFork);
+    if (!fork) {
+      const { common, whole } = this.describeLine(line, null);
+      return whole ?? common;
+    }
+
+    const branches = fork.branches.map(({ entry }) =>
+      this.describeKind(findBranch(structure, entry), index),
+    );
+    return `${describeSteps(line.steps!)}(${branches.join("|")})`;
+  }
+
   private findLinePlans(options: string, line: string): LinePlans {
     const byLine = getOrCompute(this.lines, options, () => new Map());
     return getOrCompute(byLine, line, () => ({ byRegions: new Map(), byRank: new Map() }));
   }
 
-  private planLine(
+  /** `old` is the earlier vector of this line, without the marks of denials.ts. */
+  planLine(
     structure: PolicyStructure,
     index: number,
     regions: Uint16Array,
@@ -152,10 +173,9 @@ export class Planner {
     const fork = structure.branches && line.steps?.find(isFork);
     if (fork) {
       // A branch is planned like a policy, and may have branches itself.
-      const branches = fork.branches.map(({ entry }, i) => {
-        const branch = structure.branches!.get(branchId(structure.policy.id, entry))!;
-        return this.planLine(branch, index, regions, old?.fork?.branches[i]);
-      });
+      const branches = fork.branches.map(({ entry }, i) =>
+        this.planLine(findBranch(structure, entry), index, regions, old?.fork?.branches[i]),
+      );
       const isSame =
         branches.every((branch, i) => branch === old?.fork?.branches[i]) &&
         line.own.every(({ whole }) => this.changed?.[whole] === 0);
@@ -271,6 +291,15 @@ export class Planner {
 }
 
 const NO_RANK: Rank = [];
+
+const findBranch = ({ policy, branches }: PolicyStructure, entry: string): PolicyStructure =>
+  branches!.get(branchId(policy.id, entry))!;
+
+function describeSteps(steps: readonly Step[]): string {
+  const describeFork = ({ branches }: Fork): string =>
+    `{${branches.map(({ weight, steps }) => `${weight > 0}:${describeSteps(steps)}`).join("|")}}`;
+  return steps.map((step) => (isFork(step) ? describeFork(step) : step.whole)).join();
+}
 
 /** Whether a pool serves all these families, so that no later one is tried. */
 function isEnough({ serves, thin, leaving }: Strength, families: number): boolean {

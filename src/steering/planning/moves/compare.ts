@@ -119,7 +119,7 @@ export class Comparer {
 
   #namesChangedGroup({ entries }: RegionPlan): boolean {
     const [before, after] = this.scenes;
-    return entries.some(({ group }) => before.identifyGroup(group) !== after.identifyGroup(group));
+    return entries.some(({ group }) => !before.hasSameGroup(after, group));
   }
 }
 

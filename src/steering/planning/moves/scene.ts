@@ -5,8 +5,9 @@
  * if their groups have other numbers.
  */
 
-import { getOrCompute } from "../../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../../base/common/remembered.ts";
 import { planStates } from "../../../base/layout/plan.ts";
+import type { IndexedEndpoint } from "../../rules/endpoints.ts";
 import type { PolicyStructure } from "../../rules/lines.ts";
 import { type PlanVector, planInVector, type RegionPlans } from "../../rules/plan-vectors.ts";
 import type { RegionPlan } from "../../rules/region-plan.ts";
@@ -60,14 +61,21 @@ const UNSERVED: Served = {
 /** The outcome for a name that has no policy. */
 export const UNSTEERED: Outcome = { id: -1, spread: NOWHERE, findServed: () => UNSERVED };
 
-/** What scenes share. Both are keyed by a description of the contents. */
+/** What scenes share. The maps are keyed by a description of the contents. */
 interface Known {
+  readonly identifyEndpoint: (endpoint: IndexedEndpoint) => number;
   readonly groups: Map<string, number>;
   readonly outcomes: Map<string, Outcome>;
 }
 
 export function createScenes<const T extends readonly Plans[]>(sets: T): { [I in keyof T]: Scene } {
-  const known: Known = { groups: new Map(), outcomes: new Map() };
+  const ids = new Map<string, number>();
+  const identifyEndpoint = remembered(({ id, pop, endpoint }: IndexedEndpoint) => {
+    const { v4, v6, target, records, weight } = endpoint;
+    const text = `${id} ${pop.id} ${v4} ${v6} ${target} ${JSON.stringify(records)} ${weight}`;
+    return getOrCompute(ids, text, () => ids.size);
+  });
+  const known: Known = { identifyEndpoint, groups: new Map(), outcomes: new Map() };
   return sets.map((plans) => new Scene(plans, known)) as { [I in keyof T]: Scene };
 }
 
@@ -127,16 +135,24 @@ export class Scene {
     });
   }
 
+  /** Whether the group with this number gives the same answers in the other scene. */
+  hasSameGroup(other: Scene, group: number): boolean {
+    const [a, b] = [this.#planned, other.#planned];
+    const isShared =
+      a.endpoints === b.endpoints &&
+      a.groups === b.groups &&
+      a.strengths[group] === b.strengths[group];
+    return isShared || this.#identifyGroup(group) === other.#identifyGroup(group);
+  }
+
   /** Groups with the same endpoints, data, weights and health have the same id in all scenes. */
-  identifyGroup(group: number): number {
+  #identifyGroup(group: number): number {
     if (this.#groupIds[group] === undefined) {
       const { groups, endpoints, strengths } = this.#planned;
       const { shares, serves } = strengths[group]!;
       const members = groups[group]!.endpoints.map((index, i) => {
-        const { id, pop, endpoint } = endpoints.endpoints[index]!;
-        const { v4, v6, target, records, weight } = endpoint;
         const { ramp, answers, part } = shares[i]!;
-        return `${id} ${pop.id} ${v4} ${v6} ${target} ${JSON.stringify(records)} ${weight} ${ramp} ${answers} ${part}`;
+        return `${this.#known.identifyEndpoint(endpoints.endpoints[index]!)} ${ramp} ${answers} ${part}`;
       });
       const ids = this.#known.groups;
       this.#groupIds[group] = getOrCompute(ids, `${serves} ${members}`, () => ids.size);
@@ -154,7 +170,7 @@ export class Scene {
     const isDenied = isAllDenied(structure, plan);
     let key = `${isDenied} ${describeHealth(plan)} ${plan.left === undefined} ${options.picker} ${options.answers}`;
     for (const { group, families, part } of plan.entries)
-      key += ` ${this.identifyGroup(group)}.${families}.${part}`;
+      key += ` ${this.#identifyGroup(group)}.${families}.${part}`;
 
     const { outcomes } = this.#known;
     return getOrCompute(outcomes, key, () => ({
