@@ -8,7 +8,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/support/ports.ts";
-import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
+import { type Figures, printRounds } from "../peers/figures.ts";
 import { hasCommand, inFolder, interleave, logLine, storeResults } from "../support/kit.ts";
 import { compilePrograms, type Server, startAzimuth, startProcess } from "../support/server.ts";
 import { queryOctets, writeQueries } from "../support/zones.ts";
@@ -121,8 +121,6 @@ if (!hasCommand("dnsperf") || !hasCommand("unbound")) {
   process.exit(0);
 }
 const runs = await inFolder(measure);
-const rows = mediansByRow(runs);
-printRows("Forwarded queries", LABELS, rows);
-printRatios(runs, LABELS);
+const rows = printRounds("Forwarded queries", LABELS, runs);
 const command = `node bench/answers/forward.ts ${ROUNDS} ${RATE}`;
 storeResults("forward", command, { rate: RATE, rows, runs });

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parse, stringify } from "yaml";
 import { buildLoad, runLoad } from "../load/load.ts";
-import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
+import { type Figures, printRounds } from "../peers/figures.ts";
 import type { PeerServer, Site } from "../peers/kinds.ts";
 import { begin, configure, type Instance, makeReady, probedAddress } from "../peers/life.ts";
 import { bindTo, endAllAtExit } from "../peers/process.ts";
@@ -135,9 +135,7 @@ await inFolder(async (folder) => {
     return [server.name, side] as const;
   });
   const rounds = await interleave(Object.fromEntries(sides), ROUNDS);
-  const rows = mediansByRow(rounds);
-  printRows("All threads on one processor", LABELS, rows);
-  printRatios(rounds, LABELS);
+  const rows = printRounds("All threads on one processor", LABELS, rounds);
   storeResults("one-processor", `node bench/answers/one-processor.ts ${ROUNDS} ${SECS} ${RATE}`, {
     rows,
     rounds,

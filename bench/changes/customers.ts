@@ -5,7 +5,7 @@
  * quarter have their own policy, and a quarter a zone too.
  *
  *   --sizes 200,20000  --origins api,files   where the present customers are written
- *   --rounds 3  --changes 40  --base FOLDER  another checkout to compare with
+ *   --rounds 3  --changes 40
  *   --profile FOLDER  for V8's profiles      --print  saves no results
  */
 import { writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ import {
   type Table,
   tableText,
 } from "../support/kit.ts";
-import { compileProgram } from "../support/server.ts";
+import { compilePrograms } from "../support/server.ts";
 import { costOf, type Figures, type Writable, withServer } from "./changes-cost.ts";
 import { fillStore, zoneName } from "./changes-sizes.ts";
 import { APEX, zoneText } from "./writers.ts";
@@ -35,7 +35,6 @@ const { values } = parseArgs({
     origins: { type: "string", default: "api,files" },
     rounds: { type: "string", default: "3" },
     changes: { type: "string", default: "40" },
-    base: { type: "string" },
     profile: { type: "string" },
     print: { type: "boolean", default: false },
   },
@@ -170,8 +169,7 @@ async function compareSizes(programs: ReadonlyMap<string, string>, origin: strin
 
 await inFolder(async (folder) => {
   const facts = environment();
-  const programs = new Map([["azimuth", compileProgram(join(folder, "azimuth"))]]);
-  if (values.base) programs.set("base", compileProgram(join(folder, "base"), resolve(values.base)));
+  const programs = new Map(Object.entries(compilePrograms(folder)));
 
   const tables: Table[] = [];
   for (const origin of values.origins.split(",")) {

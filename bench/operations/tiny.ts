@@ -7,7 +7,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
+import { type Figures, printRounds } from "../peers/figures.ts";
 import { inFolder, interleave, median, storeResults } from "../support/kit.ts";
 import { compilePrograms, startAzimuth } from "../support/server.ts";
 import { APEX, hostName, writeZone } from "../support/zones.ts";
@@ -59,10 +59,8 @@ await inFolder(async (folder) => {
   await interleave(sides, 1);
   const rounds = await interleave(sides, ROUNDS);
 
-  const rows = mediansByRow(rounds);
   const title = `One zone of ${NAMES} names`;
-  printRows(title, LABELS, rows);
-  printRatios(rounds, LABELS);
+  const rows = printRounds(title, LABELS, rounds);
   const own = Object.entries(LABELS).map(([key, label]) => [label, rows[key]!["azimuth"]!]);
   const tables = [{ title, head: ["", "Azimuth"], rows: own }];
   storeResults("tiny", `node bench/operations/tiny.ts ${NAMES} ${ROUNDS}`, { tables, rounds });

@@ -100,9 +100,12 @@ function skipName(octets: Uint8Array, from: number): number {
   return at + 1;
 }
 
+/** The server runs, but has not given the wanted answer in time. */
+export class AnswerTimeout extends Error {}
+
 /**
  * Asks until the answer is `wanted`; returns the milliseconds since `startedAt`. `broken` returns why it
- * never will. Throws after `waitMs`.
+ * never will. Throws an `AnswerTimeout` after `waitMs`.
  */
 export async function until(
   asker: Asker,
@@ -123,7 +126,7 @@ export async function until(
     const broken = options.broken();
     if (broken !== null) throw new Error(broken);
     if (took > options.waitMs) {
-      throw new Error(`${question.name} is ${last ?? "not answered"} and not ${wanted}`);
+      throw new AnswerTimeout(`${question.name} is ${last ?? "not answered"} and not ${wanted}`);
     }
     // A refusal comes at once: without a pause the wait would be a busy loop.
     if (reply !== null) await pause(ASK_EVERY_MS);

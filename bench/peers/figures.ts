@@ -21,6 +21,18 @@ export function mediansByRow(rounds: Readonly<Record<string, readonly Figures[]>
   return rows;
 }
 
+/** Prints the medians and the ratios of `rounds`, and returns the medians. */
+export function printRounds(
+  title: string,
+  labels: Readonly<Record<string, string>>,
+  rounds: Readonly<Record<string, readonly Figures[]>>,
+): Rows {
+  const rows = mediansByRow(rounds);
+  printRows(title, labels, rows);
+  printRatios(rounds, labels);
+  return rows;
+}
+
 export function printRows(
   title: string,
   labels: Readonly<Record<string, string>>,

@@ -13,7 +13,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createNet, tcpConnectsOf } from "../../test/support/netns.ts";
 import { nsdServer } from "../../test/support/peers/peer-configs.ts";
 import { findDaemon, stopDaemon } from "../../test/support/peers/peers.ts";
-import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
+import { type Figures, printRounds } from "../peers/figures.ts";
 import { spentMs } from "../support/idle.ts";
 import { inFolder, logLine, round, storeResults } from "../support/kit.ts";
 import { BEFORE, compileProgram, openAsker } from "../support/server.ts";
@@ -137,14 +137,12 @@ ${forEachZone((apex) => `zone:\n  name: ${apex}\n  include-pattern: all\n`)}`;
   } finally {
     await stopDaemon(nsd);
   }
-  const rows = mediansByRow(rounds);
   const labels = { ms: "ms", cpuMs: "CPU ms", connections: "connections" };
-  printRows(
+  const rows = printRounds(
     `A new secondary of ${ZONES} zones, medians of ${ROUNDS} interleaved rounds`,
     labels,
-    rows,
+    rounds,
   );
-  printRatios(rounds, labels);
   const command = `node bench/transfers/many-secondaries.ts ${ZONES} ${SERVERS} ${ROUNDS}`;
   storeResults("many-secondaries", command, { zones: ZONES, rows, rounds });
 }

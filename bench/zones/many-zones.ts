@@ -11,8 +11,8 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { until } from "../peers/ask.ts";
-import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
+import { AnswerTimeout, until } from "../peers/ask.ts";
+import { type Figures, printRounds } from "../peers/figures.ts";
 import type { PeerServer, Prepared } from "../peers/kinds.ts";
 import { type Begun, configureZones, requestReload, startAnswering } from "../peers/life.ts";
 import { savedTable } from "../peers/measure.ts";
@@ -143,7 +143,13 @@ async function measure(server: PeerServer, folder: string, found: Found): Promis
     const site = await configureZones(server, zones, folder);
     await whileRunning(site, async (begun, startedAt) => {
       keep(await firstStart(site.prepared, begun, startedAt));
-      keep(await reloads(site.prepared, begun));
+      const reloaded = await reloads(site.prepared, begun).catch((error) => {
+        // The manual has a dash if another server takes too long for this.
+        if (server.name.startsWith("azimuth") || !(error instanceof AnswerTimeout)) throw error;
+        logLine(`${server.name}: the reload timed out, ${error.message}`);
+        return {};
+      });
+      keep(reloaded);
     });
     if (site.prepared.savedTable === undefined) return;
     await whileRunning(site, async (begun, startedAt) => {
@@ -151,17 +157,18 @@ async function measure(server: PeerServer, folder: string, found: Found): Promis
     });
   } catch (error) {
     logLine(`${server.name}: FAILED, ${(error as Error).message}`);
-    // The manual has a dash for a figure of another server.
-    if (server.name.startsWith("azimuth")) process.exitCode = 1;
+    process.exitCode = 1;
   } finally {
     replaceEdited(smallZone(0));
   }
 }
 
 function report(rounds: Readonly<Record<string, readonly Figures[]>>): void {
-  const rows = mediansByRow(rounds);
-  printRows(`${ZONES} zones, medians of ${ROUNDS} interleaved rounds`, LABELS, rows);
-  printRatios(rounds, LABELS);
+  const rows = printRounds(
+    `${ZONES} zones, medians of ${ROUNDS} interleaved rounds`,
+    LABELS,
+    rounds,
+  );
   const command = `node bench/zones/many-zones.ts ${ZONES} ${ROUNDS} --servers ${values.servers}`;
   storeResults("many-zones", command, { zones: ZONES, rows, rounds });
 }
