@@ -22,6 +22,7 @@ import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import { threadId } from "node:worker_threads";
 import { crc32 } from "node:zlib";
+import { whenCalm } from "./garbage.ts";
 import { withoutGrowthLimit } from "./heap.ts";
 
 /**
@@ -35,10 +36,11 @@ const CHECKSUM_SIZE = 4;
 const RUNS_MAX = 6;
 
 /**
- * A script is saved at these times after it was compiled, and if its thread exits before. The first time is before
- * `collectAfterStart` drops code, the second is for a slow start.
+ * A script is saved after these delays from its compilation, and if its thread exits before. The first is shorter than
+ * that of `collectAfterStart`, which drops code, and the second is for a slow start. A save blocks its thread for
+ * longer than thousands of answers take, so it also waits until the process is calm.
  */
-const SAVE_AFTER_MS = { first: 2000, last: 15_000 } as const;
+const SAVE_AFTER_MS = { first: 1500, last: 15_000 } as const;
 
 /** Another thread may change V8's flags during a try. */
 const SAVE_TRIES = 3;
@@ -109,12 +111,13 @@ function saveLater(entry: Unsaved): void {
   if (unsaved.size === 0) process.on("exit", saveAll);
   unsaved.add(entry);
 
-  setTimeout(save, SAVE_AFTER_MS.first, entry).unref();
-  setTimeout(() => {
+  const saveLast = (): void => {
     save(entry);
     unsaved.delete(entry);
     if (unsaved.size === 0) process.off("exit", saveAll);
-  }, SAVE_AFTER_MS.last).unref();
+  };
+  setTimeout(whenCalm, SAVE_AFTER_MS.first, () => save(entry)).unref();
+  setTimeout(whenCalm, SAVE_AFTER_MS.last, saveLast).unref();
 }
 
 function saveAll(): void {

@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { compileWithCache } from "../../../../src/base/system/code-cache.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const locate = (name: string) => import.meta.resolve(`../../../../src/base/system/${name}.ts`);
@@ -37,6 +38,23 @@ test("a cache has the functions that ran, and is replaced if it is damaged or of
   writeFileSync(file, readFileSync(file, "latin1").replace("tapir", "wrong"), "latin1");
   assert.equal(run(stem, "tapir"), "tapir compiled");
   assert.ok(!readFileSync(file).includes("wrong"));
+});
+
+test("a cache is saved only when the process is calm", (t) => {
+  const folder = join(createFolder(t).folder, "cache");
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let user = Number.POSITIVE_INFINITY;
+  t.mock.method(process, "cpuUsage", () => ({ user, system: 0 }));
+  const passMinute = (): void => {
+    for (let i = 0; i < 60; i += 1) t.mock.timers.tick(1000);
+  };
+
+  compileWithCache(Buffer.from("1"), "a.js", join(folder, "a"));
+  passMinute();
+  assert.deepEqual(readdirSync(folder), []);
+  user = 0;
+  passMinute();
+  assert.equal(readdirSync(folder).length, 1);
 });
 
 test("a script runs where no cache can be written", () => {
