@@ -27,6 +27,7 @@ import { estimateNewZone, estimateTransfer } from "../../base/system/budget/esti
 import { findRefusal } from "../../base/system/budget/room.ts";
 import { type RunningWork, runStoppable } from "../../base/system/budget/work.ts";
 import { sha256 } from "../../base/system/digest.ts";
+import { collectIfLarge } from "../../base/system/garbage.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
@@ -115,7 +116,10 @@ export async function transferIn(
   const attempt = (work: RunningWork) => {
     const whole = new WholeZone(context);
     const onProgress = createProgress(job.zone.apex, { work, whole }, progress);
-    return receiveAndCheck(context, job, { whole, work, onProgress });
+    // The engine does not count shared memory, and so would keep that of a failed transfer.
+    return receiveAndCheck(context, job, { whole, work, onProgress }).finally(() =>
+      collectIfLarge(whole.size),
+    );
   };
 
   try {

@@ -22,6 +22,13 @@ import { createZoneVersion, type ZoneVersion } from "../../state/store/saved-zon
 const RUN_MIN = 2;
 const PAUSE_RECORDS = 32;
 
+/**
+ * A large zone is written straight into the shared memory from which it is compiled. That grows by a large factor,
+ * because only written pages cost anything. SPARE_SIZE takes any message, so the sink need not grow by itself.
+ */
+const GROWTH = 4;
+const SPARE_SIZE = 1024 * 1024;
+
 export class WholeZone {
   readonly #context: Pick<TransferContext, "report">;
   readonly #sink = createWire();
@@ -67,16 +74,24 @@ export class WholeZone {
   };
 
   end(): ZoneVersion {
-    const wire = allocateWire(this.size);
-    wire.set(wireOf(this.#sink));
+    if (!(this.#sink.octets.buffer instanceof SharedArrayBuffer)) this.#moveToRoom(this.size);
     collectIfLarge(this.size);
-    return createZoneVersion(wire);
+    return createZoneVersion(wireOf(this.#sink));
+  }
+
+  #moveToRoom(size: number): void {
+    const octets = allocateWire(size);
+    octets.set(wireOf(this.#sink));
+    this.#sink.octets = octets;
   }
 
   #noteGrowth(): void {
     if (this.size > FILE_SIZE_MAX) throw new Error(`the zone has more than ${FILE_SIZE_MAX} bytes`);
-    if (this.#isLarge || this.size < HELPER_SIZE_MIN) return;
+    if (this.size < HELPER_SIZE_MIN) return;
+
+    if (!this.#isLarge) this.#context.report({ kind: "receiving-large" });
     this.#isLarge = true;
-    this.#context.report({ kind: "receiving-large" });
+    if (this.size + SPARE_SIZE > this.#sink.octets.length)
+      this.#moveToRoom(Math.min(GROWTH * this.size, FILE_SIZE_MAX + SPARE_SIZE));
   }
 }

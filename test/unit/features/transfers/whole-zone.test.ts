@@ -52,6 +52,15 @@ test("a zone that does not fit into the table is refused", () => {
   assert.deepEqual([built, faults[0]!.key], [null, "ZONE_TOO_LARGE"]);
 });
 
+test("a zone keeps its records while its memory grows", () => {
+  const [head, once, fivefold] = [0, 1, 5].map(
+    (count) => receive([], Array(count).fill(LARGE).flat()).received.wire,
+  );
+  const records = once!.subarray(head!.length);
+  assert.ok(fivefold!.buffer instanceof SharedArrayBuffer);
+  assert.ok(Buffer.concat([head!, ...Array(5).fill(records)]).equals(fivefold!));
+});
+
 test("only a large zone is announced ahead of its check", () => {
   assert.deepEqual(receive([], []).reports, []);
   assert.deepEqual(receive([]).reports, [{ kind: "receiving-large" }]);
