@@ -390,3 +390,29 @@ longTest("a zone without data is not answered from its parent zone", async (t) =
     return (await ask(server.v4, "www.late.example.org."))[0] === "192.0.2.31";
   });
 });
+
+test("a feature that a reload first uses works without a request to the API", async (t) => {
+  const zones = { "example.org": { file: "example.org.zone" } };
+  const site = createSite(t, { zones });
+  site.write("example.org.zone", zoneText(1));
+  const server = await startTestDaemon(site);
+
+  // Only the service of verdicts gives these probes a result.
+  const poolWith = (probe: string, v4: string) => ({
+    probes: [probe],
+    endpoints: { fra1: { pop: "fra", v4 } },
+  });
+  site.configure({
+    pops: steering.pops,
+    probes: {
+      heartbeat: { kind: "push", otherwise: "down" },
+      alarm: { kind: "push", otherwise: "up" },
+    },
+    pools: { silent: poolWith("heartbeat", "192.0.2.1"), well: poolWith("alarm", "192.0.2.2") },
+    policies: { www: { pools: ["silent", "well"] } },
+    zones: { "example.org": { file: "example.org.zone", steer: { www: "www" } } },
+  });
+  await until("the second pool serves", async () => {
+    return (await ask(server.v4, "www.example.org.")).join() === "192.0.2.2";
+  });
+});

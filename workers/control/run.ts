@@ -27,7 +27,10 @@ import { withTimeout } from "../../src/base/system/timeout.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { migrationService } from "../../src/migrations/service.ts";
 import { CATCH_UP_MS_MAX } from "../../src/reconciler/reload/table-voucher.ts";
-import { hasSteering, loadNeededServices } from "../../src/reconciler/service-host/create-services.ts";
+import {
+  hasSteering,
+  loadNeededServices,
+} from "../../src/reconciler/service-host/create-services.ts";
 import { RULES_NAME } from "../../src/reconciler/service-host/saved-steering.ts";
 import {
   defineService,

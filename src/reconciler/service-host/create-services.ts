@@ -61,7 +61,8 @@ export function createServices(): Services {
         ),
       ),
     statusPart: () => Object.assign({}, ...list.running.map((service) => service.statusPart?.())),
-    zonePart: (apex) => Object.assign({}, ...list.running.map((service) => service.zonePart?.(apex))),
+    zonePart: (apex) =>
+      Object.assign({}, ...list.running.map((service) => service.zonePart?.(apex))),
     /** Returns the first error, or else the last warning. */
     zoneTrouble(apex) {
       let worst: ZoneTrouble | null = null;
@@ -94,7 +95,9 @@ export function createServices(): Services {
     },
 
     async previewRevision(next) {
-      const effects = await Promise.all(list.running.map((service) => service.previewRevision?.(next)));
+      const effects = await Promise.all(
+        list.running.map((service) => service.previewRevision?.(next)),
+      );
       return {
         overridden: effects.flatMap((effect) => effect?.overridden ?? []),
         broken: effects.flatMap((effect) => effect?.broken ?? []),
@@ -103,7 +106,9 @@ export function createServices(): Services {
       };
     },
     async rowsOfDeletion(apex) {
-      const parts = await Promise.all(list.running.map((service) => service.rowsOfDeletion?.(apex)));
+      const parts = await Promise.all(
+        list.running.map((service) => service.rowsOfDeletion?.(apex)),
+      );
       return {
         reads: parts.flatMap((part) => part?.reads ?? []),
         writes: parts.flatMap((part) => part?.writes ?? []),

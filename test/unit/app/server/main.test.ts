@@ -9,7 +9,7 @@ import { start } from "../../../../src/app/server/launch.ts";
 import { main } from "../../../../src/app/server/main.ts";
 import { createFolder } from "../../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
-import { LAUNCHER, listLoadedScripts } from "../../../support/program.ts";
+import { LAUNCHER, listLoadedScripts, listScripts, readScript } from "../../../support/program.ts";
 import { runVerb } from "../../../support/verbs.ts";
 
 test("the server does not start with a configuration that has errors", async (t) => {
@@ -36,6 +36,15 @@ test("a command loads neither other commands, nor a schema, nor the server", asy
   assert.deepEqual(
     words.filter((word) => text.includes(word)),
     ["runTransitions"],
+  );
+});
+
+test("the start of a server loads no feature that it may not need", () => {
+  const text = listScripts("run-").map(readScript).join();
+  const words = ["createLatencyService", "createRevisions", "createExplainer", "createDatabases"];
+  assert.deepEqual(
+    [...words, "createForcedService"].filter((word) => text.includes(`function ${word}(`)),
+    ["createForcedService"],
   );
 });
 
