@@ -194,7 +194,7 @@ test("the preview of each policy equals that of a server with no other policy", 
   // These differ from each other only in a TTL, or in the size of a share.
   const alike = range(6).map((i) => ({
     ttlSecs: 20 + i,
-    pools: [{ pool0: oneOf(0, 1, 9), pool1: 1 + i }, "pool2"],
+    pools: [{ pool0: i % 3, pool1: 1 + i }, "pool2"],
   }));
   const { core, feed } = start(t, {
     ...sections,
