@@ -5,6 +5,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { saveDownload } from "../../src/features/export/download.ts";
 import { exportFiles, exportWhenMerged } from "../../src/features/export/export.ts";
+import { checkConfig } from "../../src/reconciler/offline/check-config.ts";
 import { SAVED_TABLE_NAME } from "../../src/runtime/dataplane/saved/saved-name.ts";
 import {
   createSite,
@@ -160,6 +161,10 @@ test("export", async (t) => {
           (await server.api("/api/v1/status")).text,
         );
       await until("the edit is refused", isRefused);
+      const { error } = await exportWhenMerged(site.configFile, site.path("again"), true);
+      assert.match(error, /has refused .*azimuth\.yaml/);
+      const { faults } = await checkConfig(site.configFile);
+      assert.ok(faults.some(({ detail }) => detail.includes("lacks its first line")));
       await server.stop();
       rmSync(site.path(`state/${SAVED_TABLE_NAME}`));
       server = await startTestDaemon(site);
@@ -181,7 +186,7 @@ test("export", async (t) => {
     await send("zones", "POST", { zone: "api.example", nameservers: ["new.example.com."] });
     assert.deepEqual(await ask(server.v4, "api.example", "NS"), ["new.example.com."]);
     assert.deepEqual(await ask(server.v4, "api.example", "MX"), []);
-    assert.doesNotMatch((await server.api("/api/v1/reload", "POST")).text, /deleted by API/);
+    assert.match((await server.api("/api/v1/reload", "POST")).text, /the zone is managed by API/);
   });
 });
 

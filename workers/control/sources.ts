@@ -25,7 +25,7 @@ import {
 } from "../../src/reconciler/desired/transfer.ts";
 import { createTransferWantedCache } from "../../src/reconciler/desired/wanted-transfers.ts";
 import type { Loop } from "../../src/reconciler/jobs/loop.ts";
-import { hasLostNames } from "../../src/reconciler/jobs/lost-names.ts";
+import { awaitsConfirmation } from "../../src/reconciler/jobs/lost-names.ts";
 import { createEditReview } from "../../src/reconciler/live-review/edits.ts";
 import { createRolloutReview } from "../../src/reconciler/live-review/rollout.ts";
 import { createChangedFiles } from "../../src/reconciler/reload/changed-files.ts";
@@ -246,7 +246,7 @@ async function reloadByForce(host: ControlHost): Promise<ReloadResult> {
   forcedReloads.running += 1;
   try {
     // Their files have not changed, so the reload itself would skip them.
-    const refused = [...loop.core.zones.faulty.values()].filter(hasLostNames);
+    const refused = [...loop.core.zones.faulty.values()].filter(awaitsConfirmation);
     const zones = refused.map(({ zone }) => zone.apex);
     if (zones.length > 0) loop.feed({ kind: "files-changed", now: nowMs(), zones, maps: [] });
     return await reloadAndSave(host, true);

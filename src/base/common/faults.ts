@@ -892,9 +892,19 @@ export const faults = {
     text: "a zone file that equals an earlier version counts as a rollback; to remove a record of the API with an edit, also raise the serial",
     see: "docs/changes.md",
   },
+  ZONE_EXPORT_LINE: {
+    severity: "warning",
+    text: "keep the first line of an exported zone file, which records the changes that it contains",
+    see: "docs/changes.md",
+  },
+  ZONE_EXPORT_LINE_LOST: {
+    severity: "error",
+    text: "a zone file without the first line of the export that it replaces may take back changes by API; use `azimuth reload --force` to serve it",
+    see: "docs/changes.md",
+  },
   ZONE_EXPORT_STALE: {
     severity: "warning",
-    text: "keep the export line of a zone file, and apply an export before any other version of that file, and while the change history still reaches back to the export",
+    text: "apply an export before any other version of that file, and while the change history still reaches back to the export",
     see: "docs/resources.md",
   },
   ZONE_STEERED_LEFT_OUT: {

@@ -27,7 +27,9 @@ const EXEMPT_WARNINGS: ReadonlySet<Fault["key"]> = new Set([
  * since the zone is not at fault.
  */
 export const failsStrictCheck = ({ key }: Fault): boolean =>
-  key !== "ZONE_EXPORT_STALE" && key !== "ZONE_CHANGE_RETURNS" && key !== "CONFIG_OVERRIDE";
+  !["ZONE_EXPORT_LINE", "ZONE_EXPORT_STALE", "ZONE_CHANGE_RETURNS", "CONFIG_OVERRIDE"].includes(
+    key,
+  );
 
 export const refusesStrict = (fault: Fault): boolean =>
   failsStrictCheck(fault) && !EXEMPT_WARNINGS.has(fault.key);

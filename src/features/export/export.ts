@@ -29,6 +29,7 @@ import {
   writeExport,
 } from "./folder.ts";
 import { type ExportReport, MERGING, readExport } from "./read-export.ts";
+import { findRefusedFiles } from "./refused.ts";
 
 export interface ExportOptions {
   /** Write a checkout. A folder that already has one gets one in any case. */
@@ -59,6 +60,9 @@ export async function retryUntilMerged<T extends Pick<ExportReport, "warnings">>
   config: string,
   attempt: (needsMerged: boolean) => T | Refusal,
 ): Promise<T | Refusal> {
+  const refusal = await findRefusedFiles(config);
+  if (refusal !== null) return refusal;
+
   const behind = await whyBehind(config);
   // The loop ends at the deadline at the latest: `needsMerged` is false from then on, so `attempt`
   // cannot return `MERGING`.

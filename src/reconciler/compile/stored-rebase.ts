@@ -92,7 +92,7 @@ export function rebaseRows({ reader, scope, file, isFlushed, onMany }: RebaseInp
 
   const warnings: MergeWarning[] = [];
   // A flush writes a file without an export line.
-  if (past.warning !== undefined && !isFlushed) warnings.push(["ZONE_EXPORT_STALE", past.warning]);
+  if (past.warning !== undefined && !isFlushed) warnings.push(past.warning);
   if (returned.length > 0) warnings.push(["ZONE_CHANGE_RETURNS", returnedText(returned)]);
 
   const puts = [...newRows.finish(), ...pastRows.finish()];

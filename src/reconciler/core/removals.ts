@@ -28,6 +28,8 @@ const NAMED_MAX = 5;
  */
 const MASS_REMOVAL_MIN = 2;
 export const HOW_TO_CONFIRM = "If this is intended, run `azimuth reload --force`";
+/** For a file that has lost its export line. */
+export const HOW_TO_GO_ON = `Put the export back and edit that, or first load the older file unchanged. ${HOW_TO_CONFIRM}`;
 
 /** Apexes that are in `before` and not in `after`, in the order of `before`. */
 export function listRemovedApexes(before: Zones, after: Zones): readonly string[] {

@@ -12,6 +12,7 @@ import type { LastGood } from "../../runtime/threads/messages.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { applyServerLocation } from "../../state/config/site.ts";
 import type { Exported } from "../../state/merge/settings/zone-row.ts";
+import { ignoredZoneText } from "../../state/merge/settings/zone-row.ts";
 import {
   describeSteeringConflicts,
   listOverridden,
@@ -112,14 +113,15 @@ export function applyStoredChanges(
     fault("CONFIG_OVERRIDE", { file: resolve(configFile), line: 0, column: 0 }, detail);
   const reader = openStoreReader(stateFolder);
   try {
-    const { state, merged, deleted, overridden } = reader.consistently(() =>
+    const { state, merged, deleted, overridden, settingsOf } = reader.consistently(() =>
       readStoredConfiguration(configFile, loaded, reader),
     );
     const lines =
       merged === null ? [] : [...listOverridden(merged), ...describeSteeringConflicts(merged)];
-    const unserved = deleted.map(
-      (apex) =>
-        `the zone ${apex} is in the files, but is not served, because it was deleted by API`,
+    const unserved = deleted.map((apex) =>
+      settingsOf(apex) === null
+        ? `the zone ${apex} is in the files, but is not served, because it was deleted by API`
+        : ignoredZoneText(apex),
     );
     return { state, faults: [...unserved, ...overridden, ...lines].map(warn) };
   } catch (error) {

@@ -25,6 +25,7 @@ import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
 import { ZONES_PAST_SCOPE } from "../../state/merge/configuration.ts";
 import { decodeKnownFiles, FILES_KEY, putPast, readKnownFiles } from "../../state/merge/past.ts";
 import { readZonesStep } from "../../state/merge/settings/merge-zone.ts";
+import { explainIgnoredZone } from "../../state/merge/settings/zone-row.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { listSavedApiZones } from "../../state/store/saved-zones.ts";
 import type { Put } from "../../state/store/transaction.ts";
@@ -74,8 +75,8 @@ export interface StoredZones {
    * A zone that files take over without having seen it is left out unless `mayAdopt` agrees.
    */
   listMergeWrites(mayAdopt: (apex: string) => boolean): Put[];
-  /** The zones that the files in force name in vain, because the API has deleted them. */
-  listDeleted(): readonly string[];
+  /** One line for each zone that the files in force name in vain, because the API has deleted it. */
+  explainIgnored(): readonly string[];
   /** False until the API creates its first zone. Until then the store records no files. */
   isUsed(): boolean;
   /** Predicts the effect of other configuration files on these zones. */
@@ -122,9 +123,6 @@ const STEP_PARTS = [...SHARED_PARTS, "fileDigest", "revision"] as const;
 
 const NO_FILES = { zones: [] } as unknown as DesiredState;
 
-/** A deleted zone that has `settings` was created again. */
-const isDeletedForGood = ({ isDeleted, settings }: StoredZone) => isDeleted && settings === null;
-
 export function createStoredZones(options: StoredZonesOptions): StoredZones {
   const cache: LiveCache = {
     ...options,
@@ -154,7 +152,8 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     rowOf,
     unsettled: cache.unsettled,
     listMergeWrites: (mayAdopt) => listMergeWrites(cache, mayAdopt),
-    listDeleted: () => [...cache.rows.keys().filter((apex) => isDeletedForGood(rowOf(apex)!))],
+    explainIgnored: () =>
+      [...cache.rows.keys()].flatMap((apex) => explainIgnoredZone(apex, rowOf(apex)) ?? []),
     isUsed: () => cache.rows.size > 0 || !cache.step.past.isEmpty,
     preview: (next) => previewZones(cache, next),
     stage(files) {

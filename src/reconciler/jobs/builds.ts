@@ -47,7 +47,7 @@ import { NEVER } from "../core/zone-work.ts";
 import { findValidVersion, refuseBogusFile, type ValidVersion } from "../review/valid-version.ts";
 import { takeBuildResult } from "./build-results.ts";
 import type { Edits } from "./edits.ts";
-import { refuseLostNames } from "./lost-names.ts";
+import { refuseLosses } from "./lost-names.ts";
 import { sourceInForce } from "./parts.ts";
 import { type Work } from "./queue.ts";
 import { commonStoreJob, hasCommonJob, makeStoreJob, type RowParts } from "./wanted-rows.ts";
@@ -176,9 +176,9 @@ function acceptResult(
   const result = refuseHeldRows(parts, zone, compiled);
   edits.keep(result, zone);
 
-  const lostNames = guardsNames ? refuseLostNames(parts, zone, result) : null;
+  const loss = guardsNames ? refuseLosses(parts, zone, result) : null;
   const bogus = findBogusRefusal(parts, zone, result);
-  let refusal = bogus === null ? lostNames : bogus.fault;
+  let refusal = bogus === null ? loss : bogus.fault;
   if (refusal === null && result.built) refusal = admit(work.apex, result.built.policies);
   // `edits` has just kept the refused file. It must forget it, or its next edit would treat that file as served.
   if (refusal !== null) edits.retain((apex) => apex !== work.apex);

@@ -1,20 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Refuses a zone that was written in place and has lost most of its names. A script that has failed,
- * or pauses between `>` and `>>`, leaves such a file, and has closed it. A file that was renamed into
- * place is whole.
- */
+/** Refuses a zone file that compiles, but may lose records by accident, until `azimuth reload --force` confirms it. */
 import { type Fault, fault, hasError } from "../../base/common/faults.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
 import { type FileStamp, inodeOf } from "../compile/stamps.ts";
-import { HOW_TO_CONFIRM, isMajority } from "../core/removals.ts";
-import type { ZoneRecord } from "../core/state.ts";
+import { HOW_TO_CONFIRM, HOW_TO_GO_ON, isMajority } from "../core/removals.ts";
 import type { LoopParts } from "./parts.ts";
 
-export function refuseLostNames(
+export function refuseLosses(parts: LoopParts, zone: Zone, result: CompiledZone): Fault | null {
+  return refuseLostExportLine(parts, zone, result) ?? refuseLostNames(parts, zone, result);
+}
+
+export const awaitsConfirmation = ({ faults }: { readonly faults: readonly Fault[] }): boolean =>
+  faults.some(({ key }) => key === "ZONE_NAMES_REMOVED" || key === "ZONE_EXPORT_LINE_LOST");
+
+/** The file may be an edit of one from before the export, whose author has never seen the exported changes. */
+function refuseLostExportLine(
+  { core }: LoopParts,
+  { apex, file }: Zone,
+  { built, faults }: CompiledZone,
+): Fault | null {
+  const hasLostLine = built !== null && faults.some(({ key }) => key === "ZONE_EXPORT_LINE");
+  if (!hasLostLine || !core.zones.get(apex)?.inForce) return null;
+
+  const detail = `the file of ${apex} replaces an export, but lacks its first line. ${HOW_TO_GO_ON}`;
+  return fault("ZONE_EXPORT_LINE_LOST", { file, line: 1, column: 1 }, detail);
+}
+
+/**
+ * A script that has failed, or pauses between `>` and `>>`, leaves a file with few names, and has closed it. A file that was
+ * renamed into place is whole.
+ */
+function refuseLostNames(
   { core, filesRead, table }: LoopParts,
   zone: Zone,
   { built, files }: CompiledZone,
@@ -37,9 +56,6 @@ export function refuseLostNames(
   const detail = `${apex} would lose ${goneCount} of its ${total} names. ${HOW_TO_CONFIRM}`;
   return fault("ZONE_NAMES_REMOVED", { file, line: 0, column: 0 }, detail);
 }
-
-export const hasLostNames = ({ faults }: Pick<ZoneRecord, "faults">): boolean =>
-  faults.some(({ key }) => key === "ZONE_NAMES_REMOVED");
 
 function findChange(before: readonly FileStamp[], after: readonly FileStamp[]) {
   // The first file is the zone's own, and the others are its includes.

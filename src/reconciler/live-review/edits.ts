@@ -20,7 +20,6 @@ import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { checkExportLine } from "../../state/merge/configuration.ts";
-import { deletedZoneText } from "../../state/merge/settings/zone-row.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { isSameSteering } from "../../steering/planning/wanted.ts";
 import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
@@ -69,7 +68,7 @@ export interface EditReview {
 }
 
 type Host = AliasHost & StartHost & { readonly log: Log };
-type ZoneRows = Pick<StoredZones, "unsettled" | "listDeleted">;
+type ZoneRows = Pick<StoredZones, "unsettled" | "explainIgnored">;
 
 export function createEditReview(
   host: Host,
@@ -264,7 +263,7 @@ class EditReviewer {
     this.#aliases.reportBrokenTargets();
     this.#finishSteering();
     // The files of zones that the API has deleted are not watched, so any reload may follow an edit of them.
-    if (!this.#hasRevision()) this.note(this.#storedZones.listDeleted().map(deletedZoneText));
+    if (!this.#hasRevision()) this.note(this.#storedZones.explainIgnored());
 
     // A line "hidden in example.org. by the zone a.example.org." is dropped if that zone is gone again.
     const lines = this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone));

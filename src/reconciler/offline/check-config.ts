@@ -7,6 +7,7 @@
 import { resolve } from "node:path";
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { Fault } from "../../base/common/faults.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
 import { computeSignatureBudget } from "../../serving/sign/budget.ts";
 import { listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
@@ -15,6 +16,8 @@ import { findUndecidedCatalogs } from "../../steering/resource/catalog-membershi
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
 import { listAdvice } from "../jobs/advice.ts";
+import { findLastGood } from "../reload/find-last-good.ts";
+import { refuseLostExportLine } from "../reload/lost-export-line.ts";
 import { hasStrategies, lacksMapFiles, listLeftToServers } from "./checkout-check.ts";
 import { type Compiled, compileAll } from "./compiled.ts";
 import { checkStrategies } from "./offline-strategies.ts";
@@ -64,7 +67,14 @@ export async function checkConfig(
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
   const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
   const faultsOfCatalogs = findUndecidedCatalogs(state, resolve(config));
-  const allFaults = [...faults, ...faultsOfCatalogs, ...signing.faults, ...faultsOfStrategies];
+  const faultsOfMerge = anywhere ? [] : warnOfLostExportLine(resolve(config), loaded);
+  const allFaults = [
+    ...faults,
+    ...faultsOfCatalogs,
+    ...faultsOfMerge,
+    ...signing.faults,
+    ...faultsOfStrategies,
+  ];
 
   const coarseMaps = state.maps.filter(isCoarseMap).map(({ id }) => id);
   let leftToServers: readonly string[] | undefined;
@@ -88,6 +98,13 @@ export async function checkConfig(
       policies: state.policies.length,
     },
   };
+}
+
+/** It is no error here, since a server starts with the last good configuration instead. */
+function warnOfLostExportLine(configFile: string, loaded: LastGood): Fault[] {
+  const findBefore = () => findLastGood(configFile)?.state;
+  const refusal = refuseLostExportLine(findBefore, loaded, { configFile, node: loaded.node });
+  return refusal === null ? [] : [{ ...refusal, key: "CONFIG_OVERRIDE" }];
 }
 
 /** The signer is loaded only if some zone is signed, here or elsewhere. */

@@ -21,7 +21,7 @@ import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/chang
 import { resourceKeyFromText, resourceText } from "../../steering/resource/overlay/keys.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { HOW_TO_CONFIRM } from "../core/removals.ts";
+import { HOW_TO_GO_ON } from "../core/removals.ts";
 import { decodeStoredZone, ZONES_SCOPE } from "../desired/stored-zone-rows.ts";
 import type { ConfigurationOptions } from "./config-state.ts";
 
@@ -34,7 +34,10 @@ const NAMED_MAX = 5;
 export function refuseLostExportLine(
   findBefore: () => DesiredState | undefined,
   { node, state }: LastGood,
-  { configFile: file, node: { stateFolder } }: ConfigurationOptions["data"],
+  {
+    configFile: file,
+    node: { stateFolder },
+  }: Pick<ConfigurationOptions["data"], "configFile" | "node">,
 ): Fault | null {
   const hasExportLine = state.exportPoint !== undefined;
   if (node.cluster || hasExportLine) return null;
@@ -52,7 +55,7 @@ export function refuseLostExportLine(
     ];
     if (lost.length === 0) return null;
 
-    const detail = `this file lacks the first line of the export that it replaces, and changes by API: ${listText(lost, NAMED_MAX)}. If it is an edit of an older file, bring that back unchanged first. ${HOW_TO_CONFIRM}`;
+    const detail = `this file replaces an export, but lacks its first line. It would take back changes by API: ${listText(lost, NAMED_MAX)}. ${HOW_TO_GO_ON}`;
     return fault("CONFIG_EXPORT_LINE_LOST", { file, line: 1, column: 1 }, detail);
   } catch {
     // While the store cannot be read, no merge is stored, so nothing is lost for good.

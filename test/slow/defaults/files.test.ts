@@ -8,6 +8,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { soaSerial } from "../../../src/dns/zone/serial.ts";
+import { exportWhenMerged } from "../../../src/features/export/export.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
 import { missing } from "../../support/peers/primaries.ts";
@@ -265,4 +266,28 @@ test("only a forced reload confirms the loss of most names or zones", async (t) 
     assert.ok(!(await has("m")));
     await mount();
   });
+});
+
+test("an edit of the zone file from before an export needs a forced reload", async (t) => {
+  const site = createSite(t, {
+    node: { requireForce: undefined },
+    zones: { "a.test": { file: "zone" } },
+  });
+  site.write("zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  const hasAdded = async () => (await ask(server.v4, "added.a.test.")).length === 1;
+  const run = (words: string) => runVerb(site, ...words.split(" "));
+  const exportInPlace = () => exportWhenMerged(site.configFile, site.folder, true);
+  assert.equal((await run("record add a.test added A 192.0.2.9")).code, 0);
+  await exportInPlace();
+  assert.equal((await run("reload")).code, 0);
+  await exportWhenMerged(site.configFile, site.path("merged"), true);
+
+  site.replace("zone", zoneText(1, "edited A 192.0.2.2"));
+  assert.match((await run("reload")).err, /ZONE_EXPORT_LINE_LOST.*reload --force/);
+  assert.ok(await hasAdded());
+  assert.match((await exportInPlace()).error, /has refused the file of a.test/);
+
+  assert.equal((await run("reload --force")).code, 0);
+  assert.ok(!(await hasAdded()));
 });

@@ -197,6 +197,8 @@ export const CASES: Record<
   ZONE_RRSIG_EARLY: "depends on the clock",
   ZONE_SIGNED_SERIAL: "depends on the version before",
   ZONE_CHANGE_RETURNS: "depends on earlier changes",
+  ZONE_EXPORT_LINE: "depends on earlier changes",
+  ZONE_EXPORT_LINE_LOST: "needs a served version to replace",
   ZONE_EXPORT_STALE: "depends on earlier changes",
   ZONE_STEERED_LEFT_OUT: "depends on earlier changes",
   ZONE_STEERED_OUTSIDE: "is refused in the configuration",

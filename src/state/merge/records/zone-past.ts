@@ -7,6 +7,7 @@
  *   staged r <owner> <type>    "<digest of the staged file> <digest of the RRset before the change> <its TTL>"
  */
 
+import type { FaultKey } from "../../../base/common/faults.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import { rrsetFromFormerSet } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
@@ -57,7 +58,7 @@ export interface ZonePast extends Past {
   /** The zone is going to be served from the store alone, so its changes cannot lose a conflict. */
   readonly losesFile: boolean;
   /** Set if it is not certain which changes the file has seen. */
-  readonly warning?: string | undefined;
+  readonly warning?: readonly [key: FaultKey, detail: string] | undefined;
 }
 
 export const NO_ZONE_PAST: ZonePast = {
@@ -95,9 +96,10 @@ export function readZonePast(
 
   const apex = apexOfScope(scope)!;
   const isStale = atExport.size > 0 && isStaleExport(past, (change) => change.apex === apex);
-  let warning: string | undefined;
-  if (isStale) warning = staleExportText(`this export of ${apex}`);
-  else if (hasLostLine(known, past, file)) warning = lostLineText(`the file of ${apex}`);
+  let warning: ZonePast["warning"];
+  if (isStale) warning = ["ZONE_EXPORT_STALE", staleExportText(`this export of ${apex}`)];
+  else if (hasLostLine(known, past, file))
+    warning = ["ZONE_EXPORT_LINE", lostLineText(`the file of ${apex}`)];
 
   return { ...past, beforeRollout, atExport, deletedKeys, isUnexported, losesFile, warning };
 }

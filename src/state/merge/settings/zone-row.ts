@@ -102,7 +102,13 @@ export function recordSettingsEdit(
 }
 
 export const ignoredZoneText = (apex: string): string =>
-  `${apex}: its file and settings in the new revision are ignored, because the zone is managed by API. To edit it as a file, run \`azimuth export\` and edit that export`;
+  `${apex}: its file and settings are ignored, because the zone is managed by API. To edit it as a file, run \`azimuth export\` and edit that export`;
 
 export const deletedZoneText = (apex: string): string =>
   `${apex}: its file and settings are ignored, because the zone was deleted by API. To get it back, run \`azimuth export\` again and add the zone to that export`;
+
+/** Says why the entry of a zone in the files has no effect; null if it has one. */
+export function explainIgnoredZone(apex: string, row: ZoneRow | undefined): string | null {
+  if (!row?.isDeleted) return null;
+  return row.settings === null ? deletedZoneText(apex) : ignoredZoneText(apex);
+}
