@@ -12,6 +12,7 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { getCluster } from "../../cluster/access.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
 import type { Aliases } from "../../reconciler/jobs/aliases.ts";
 import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
@@ -110,6 +111,16 @@ export class Serials {
       if (failure !== "") failures.set(apex, failure);
     }
     return failures;
+  }
+
+  /** Any server may write a digest. An outdated one here would hide a change that returns to it. */
+  onStore(changes: StoreChanges): void {
+    if (changes === null) this.#storedDigests.clear();
+    for (const { scope, key, value } of changes ?? []) {
+      if (scope !== SCOPE) continue;
+      if (value === null) this.#storedDigests.delete(key);
+      else this.#storedDigests.set(key, new TextDecoder().decode(value));
+    }
   }
 
   /** Returns the write that deletes the digest of a zone, for the transaction that deletes the zone. */

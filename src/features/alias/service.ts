@@ -92,6 +92,7 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     zonePart: report.zonePart,
     aliasTargets: () => aliases.byTarget,
     zoneTrouble: report.zoneTrouble,
+    onStore: (changes) => serials.onStore(changes),
     raiseSerials: (apexes) => serials.raise(apexes),
     rowsOfDeletion: async (apex) => serials.rowsOfDeletion(apex),
   };

@@ -19,13 +19,13 @@ const NAMED_MAX = 5;
 
 export function warnOfSecondaries(
   { loop, data }: Pick<Host, "loop" | "data">,
-  { subject, endpoints = [subject], forced, done }: ForcedResult,
+  { subject, endpoints = [subject], forced, done, shared }: ForcedResult,
 ): string[] {
   if (forced === null || forced.state === "up") return [];
 
   // A state that holds on only one server of a cluster is not transferred. A dry run does not know
   // yet whether that will be so.
-  const isLocal = done && Boolean(data.node.cluster) && forced.shared !== true;
+  const isLocal = done && Boolean(data.node.cluster) && !(shared ?? forced.shared);
   const apexes = listUnreachedZones(loop, endpoints, isLocal);
   if (apexes.length === 0) return [];
 
